@@ -1,7 +1,8 @@
 //! Against the real Helm: its `toYaml` and `toYamlPretty` of random values, byte for byte.
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
-use std::path::PathBuf;
+mod lab;
+
 use std::process::Command;
 use std::{env, fs};
 
@@ -15,7 +16,7 @@ const CASES: usize = 600;
 
 #[test]
 fn writes_what_helm_writes() {
-    let helm = helm();
+    let helm = lab::program("helm");
     let mut runner =
         TestRunner::new_with_rng(Config::default(), TestRng::deterministic_rng(RngAlgorithm::ChaCha));
     let values: Vec<Value> =
@@ -47,20 +48,6 @@ fn writes_what_helm_writes() {
         let ours = emit_v3(value, 2);
         assert_eq!(base64(ours.strip_suffix('\n').unwrap_or(&ours)), texts[1], "toYamlPretty {ours}");
     }
-}
-
-fn helm() -> PathBuf {
-    let lab = env::var_os("KONTINUUM_LAB").map_or_else(
-        || {
-            env::var_os("XDG_CACHE_HOME")
-                .map_or_else(|| PathBuf::from(env::var_os("HOME").unwrap()).join(".cache"), PathBuf::from)
-                .join("kontinuum/lab")
-        },
-        PathBuf::from,
-    );
-    let helm = lab.join("bin/helm");
-    assert!(helm.is_file(), "{} is missing: run `make lab`", helm.display());
-    helm
 }
 
 fn text() -> impl Strategy<Value = String> {

@@ -77,11 +77,14 @@ fn merges_as_each_version_does() {
 
 #[test]
 fn refuses_what_is_too_deep_too_large_or_recursive() {
-    let deep = format!("{}{}", "[".repeat(5000), "]".repeat(5000));
-    assert!(matches!(
-        parse_documents(&deep, Typing::V2).unwrap_err().problem,
-        Problem::TooDeep(_) | Problem::Syntax(_)
-    ));
+    for level in ["[", "{a: ", "- ", "? ", "[a: "] {
+        assert_eq!(problem(&level.repeat(5000), Typing::V2).2, Problem::TooDeep(256), "{level}");
+    }
+    let stairs: String = (0..300).map(|level| format!("{}a:\n", " ".repeat(level))).collect();
+    assert_eq!(problem(&stairs, Typing::V2).2, Problem::TooDeep(256));
+    let within = |inner: &str| format!("{}{inner}{}", "[".repeat(200), "]".repeat(200));
+    let by_alias = format!("a: &a {}\nb: {}", within("x"), within("*a"));
+    assert_eq!(problem(&by_alias, Typing::V2).2, Problem::TooDeep(256));
     let nested = format!("{}{}", "[".repeat(200), "]".repeat(200));
     assert!(parse_documents(&nested, Typing::V2).is_ok());
     assert!(matches!(problem("&a [*a]", Typing::V2).2, Problem::Recursive));

@@ -106,10 +106,9 @@ impl Metadata {
 
     /// Lays what a file says over what is there.
     pub(crate) fn read(&mut self, file: &'static str, text: &str) -> Result<(), LoadError> {
-        let documents = crate::values::documents(text).map_err(|source| LoadError::Yaml { file, source })?;
-        let Some(root) = documents.first() else { return Ok(()) };
+        let root = crate::values::first_document(text).map_err(|source| LoadError::Yaml { file, source })?;
         let reader = Reader::of(file);
-        for (key, value) in reader.entries(root)? {
+        for (key, value) in reader.entries(&root)? {
             let reader = reader.below(&key);
             match key.as_str() {
                 "name" => self.name = reader.text(value)?,

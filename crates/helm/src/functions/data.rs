@@ -58,12 +58,9 @@ fn error(message: &str) -> Value {
 /// The first document of a text.
 fn first_document(text: &str) -> Result<Value, std::string::String> {
     effort::spend(effort::PARSED * text.len())?;
-    let documents =
-        crate::values::documents(text).map_err(|error| format!("error converting YAML to JSON: {error}"))?;
-    match documents.first() {
-        Some(document) => convert::from_yaml(document),
-        None => Ok(Value::Nil),
-    }
+    let document = crate::values::first_document(text)
+        .map_err(|error| format!("error converting YAML to JSON: {error}"))?;
+    convert::from_yaml(&document)
 }
 
 /// A mistake stands under the key `Error`.

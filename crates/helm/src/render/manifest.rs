@@ -170,9 +170,7 @@ struct Head {
 impl Head {
     fn read(path: &str, document: &str) -> Result<Self, Error> {
         let fail = |reason: String| Error::Manifest { path: path.to_owned(), reason };
-        let documents = crate::values::documents(document).map_err(|error| fail(error.to_string()))?;
-        let empty = yaml::Value::Null;
-        let root = documents.first().unwrap_or(&empty);
+        let root = crate::values::first_document(document).map_err(|error| fail(error.to_string()))?;
         if !matches!(root, yaml::Value::Null | yaml::Value::Mapping(_)) {
             return Err(fail(format!("expected an object, got a {}", root.kind())));
         }

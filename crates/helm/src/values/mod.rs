@@ -11,7 +11,7 @@ mod tree;
 use std::fmt;
 
 pub use set::SetError;
-pub(crate) use tree::{Table, Tree, documents};
+pub(crate) use tree::{Table, Tree, documents, first_document};
 
 /// Values as a user gives them: a tree below a table. Maps merge, everything else is replaced; a null removes
 /// what the chart has as its default.

@@ -102,6 +102,12 @@ pub(crate) fn documents(text: &str) -> Result<Vec<yaml::Value>, yaml::Error> {
     Ok(documents.into_iter().map(|document| document.root.into_value()).collect())
 }
 
+/// The first document of a text, null where it has none. Go's `Unmarshal` looks no further, whatever stands there.
+pub(crate) fn first_document(text: &str) -> Result<yaml::Value, yaml::Error> {
+    let document = yaml::parse_document(text, yaml::Typing::V2)?;
+    Ok(document.map(|document| document.root.into_value()).unwrap_or_default())
+}
+
 /// Lays one table over another: maps are merged, all else is replaced, nulls are kept.
 pub(crate) fn merge(under: &mut Table, over: Table) {
     for (key, value) in over {
