@@ -17,17 +17,22 @@ pub enum ValuesError {
     NotJson(String),
 }
 
-/// Reads the user's values; an empty text is an empty mapping. Scalars are typed as Helm types them.
+/// Reads the user's values; an empty text is an empty mapping. Scalars are typed as Helm types them, and of several
+/// documents the later ones are laid over the earlier.
 ///
 /// # Errors
 /// [`ValuesError`] with the place of what is wrong.
 pub fn parse(text: &str) -> Result<Value, ValuesError> {
-    let document = yaml::parse_document(text, yaml::Typing::V2)?;
-    match document.map(|document| document.root.into_value()) {
-        None | Some(yaml::Value::Null) => Ok(Value::Object(Map::new())),
-        Some(value @ yaml::Value::Mapping(_)) => json(value),
-        Some(other) => Err(ValuesError::NotAMapping(other.kind())),
+    let mut values = Value::Object(Map::new());
+    for document in yaml::parse_documents(text, yaml::Typing::V2)? {
+        let value = document.root.into_value();
+        if value.as_mapping().is_some() {
+            values = merge(values, json(value)?);
+        } else if value != yaml::Value::Null {
+            return Err(ValuesError::NotAMapping(value.kind()));
+        }
     }
+    Ok(values)
 }
 
 /// The value as JSON, keeping the order of keys. Keys that are no text become text as Go's YAML library makes them.
@@ -161,6 +166,13 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn nothing_behind_the_first_document_is_lost() {
+        let merged = parse("a: {b: 1, c: 1}\n---\n# nothing\n---\na: {c: 2}\n").unwrap();
+        assert_eq!(merged.to_string(), r#"{"a":{"b":1,"c":2}}"#);
+        assert!(matches!(parse("  a: 1\nb: 2\n"), Err(ValuesError::Yaml(yaml::Error { line: 2, .. }))));
+    }
 
     #[test]
     fn the_users_values_win_key_by_key_and_lists_are_replaced() {
