@@ -80,23 +80,27 @@ fn has_text(object: &Json, path: &[&str]) -> bool {
 }
 
 /// The documents of a manifest that hold something, each with its line, counted from 1. Kubernetes' reader takes the text apart
-/// at lines that begin with `---`, and drops the space around each part, before any of it is read.
+/// at lines that begin with `---`, and drops the space around each part, before any of it is read. Such a line with nothing
+/// before it stays in its part.
 fn documents(text: &str) -> Result<Vec<(usize, Json)>, (usize, String)> {
     let mut parts: Vec<Vec<(usize, &str)>> = vec![Vec::new()];
     for (line, written) in (1..).zip(text.lines()) {
-        let is_empty = written.trim().is_empty();
         if let Some(rest) = written.strip_prefix("---").map(str::trim) {
             if !rest.is_empty() && !rest.starts_with('#') {
                 return Err((line, "nothing but a comment may stand behind `---`".to_owned()));
             }
-            parts.push(Vec::new());
-        } else if let Some(part) = parts.last_mut().filter(|part| !part.is_empty() || !is_empty) {
+            if parts.last().is_some_and(|part| !part.is_empty()) {
+                parts.push(Vec::new());
+                continue;
+            }
+        }
+        if let Some(part) = parts.last_mut() {
             part.push((line, written));
         }
     }
     let mut documents = Vec::new();
     for part in parts {
-        let Some((first, _)) = part.first() else { continue };
+        let Some((first, _)) = part.iter().find(|(_, written)| !written.trim().is_empty()) else { continue };
         let whole: Vec<&str> = part.iter().map(|(_, written)| *written).collect();
         let document = read(whole.join("\n").trim()).map_err(|(line, why)| (first + line - 1, why))?;
         let is_empty = document.is_null() || document.as_object().is_some_and(serde_json::Map::is_empty);

@@ -184,6 +184,8 @@ fn manifests_that_would_never_arrive_are_refused() {
         namespace,
         "",
         "# a comment\n---\n",
+        "---\n{apiVersion: v1, kind: Namespace, metadata: {name: x}}",
+        "---\n  apiVersion: v1\n  kind: Namespace\n  metadata: {\nname: x\n}\n",
         "{\n\t\"apiVersion\": \"v1\", \"kind\": \"Namespace\", \"metadata\": {\"name\": \"x\"}}",
         &format!("{namespace}--- # next\n{namespace}"),
         "apiVersion: v1\nkind: List\nitems:\n- {apiVersion: v1, kind: Namespace, metadata: {name: x}}\n",
