@@ -126,6 +126,7 @@ pub async fn converge<W: World>(
                 acted.clear();
                 if waiting.as_ref() != Some(&now) {
                     tracing::info!("Waiting for {now}");
+                    pace.waits_for(&now);
                     waiting = Some(now.clone());
                 }
                 if told.elapsed() >= REMINDER {
@@ -377,6 +378,16 @@ mod tests {
             Err(Stalled::TimedOut { waiting: None, failure: None, acted, explanation: Vec::new() })
         );
         assert!(world.acted < 100, "it acted {} times in a minute", world.acted);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn what_a_watch_tells_of_is_looked_at_less_often_than_what_must_be_asked() {
+        let node = Waiting::Node { hostname: label("w"), why: "silent".into() };
+        for (waiting, looks) in [(waiting(), 240), (node, 48)] {
+            let mut world = world(vec![turn(Step::Wait(waiting), false); 1000], turn(Step::Done, false));
+            drop(converge(&mut world, within(60), &CancellationToken::new()).await);
+            assert_eq!(1000 - world.steps.len(), looks);
+        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,5 +1,6 @@
 //! A client of one API server: its connection, and what it knows of the server's kinds.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,13 +12,16 @@ use tokio::sync::RwLock;
 
 use super::discovery::Kinds;
 use super::error::Result;
+use super::install::ReadRelease;
 use crate::clients::api_server::{Connection, Deadlines, Options, configuration, refused};
 
-/// A client of one Kubernetes API server. Cheap to clone; clones share connections and what they know of kinds.
+/// A client of one Kubernetes API server. Cheap to clone; clones share connections and what they know of kinds and releases.
 #[derive(Clone)]
 pub struct Client {
     connection: Connection,
     pub(super) kinds: Arc<RwLock<Option<Arc<Kinds>>>>,
+    /// By namespace and name.
+    pub(super) read_releases: Arc<RwLock<BTreeMap<(String, String), ReadRelease>>>,
 }
 
 impl Client {
@@ -29,7 +33,7 @@ impl Client {
         let kubeconfig = Kubeconfig::from_yaml(kubeconfig).map_err(|error| refused(error.into()))?;
         let config = configuration(kubeconfig, options)?;
         let connection = Connection::new(Arc::new(config), options.deadlines).await?;
-        Ok(Self { connection, kinds: Arc::default() })
+        Ok(Self { connection, kinds: Arc::default(), read_releases: Arc::default() })
     }
 
     /// The URL of the server that this client talks to.

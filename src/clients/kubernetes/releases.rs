@@ -22,6 +22,9 @@ const INPUTS: &str = "kontinuum.sh/inputs";
 /// record itself does not hold them.
 const DEFINITIONS: &str = "kontinuum.sh/definitions";
 
+/// The stored revisions of a release by their numbers, each with the version of its Secret: equal as long as nobody writes one.
+pub(super) type History = BTreeMap<u32, String>;
+
 /// One revision as it is stored.
 #[derive(Debug, Clone)]
 pub(super) struct Revision {
@@ -76,15 +79,25 @@ impl Client {
 
     /// The newest stored revision of a release. Only its own record is transferred.
     pub(super) async fn newest_revision(&self, namespace: &str, release: &str) -> Result<Option<Revision>> {
+        let Some(newest) = self.history(namespace, release).await?.into_keys().next_back() else {
+            return Ok(None);
+        };
+        // Gone meanwhile means that someone uninstalls it: the next look tells more.
+        self.revision(namespace, release, newest).await
+    }
+
+    /// Which revisions of a release are stored. Only metadata is transferred.
+    pub(super) async fn history(&self, namespace: &str, release: &str) -> Result<History> {
         let doing = format!("list the revisions of release {release}");
         let secrets = Reference::namespaced("v1", "Secret", namespace, "");
         let labels = format!("{OWNER_SELECTOR},name={release}");
         let request = self.request_for(&doing, &secrets).await?;
         let list = self.json(&doing, request.list_metadata(&ListParams::default().labels(&labels))).await?;
         let items = list.get("items").and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
-        let Some(newest) = items.iter().filter_map(revision_number).max() else { return Ok(None) };
-        // Gone meanwhile means that someone uninstalls it: the next look tells more.
-        self.revision(namespace, release, newest).await
+        let version = |item: &Value| {
+            item.pointer("/metadata/resourceVersion").map(Value::to_string).unwrap_or_default()
+        };
+        Ok(items.iter().filter_map(|item| Some((revision_number(item)?, version(item)))).collect())
     }
 
     /// One revision of a release, if it is still kept.

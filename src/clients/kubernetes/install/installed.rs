@@ -2,13 +2,16 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::sync::Arc;
 
 use helm::release::{Record, Status};
 use serde_json::{Value, json};
 
 use super::super::client::Client;
+use super::super::discovery::Kinds;
 use super::super::error::Result;
 use super::super::object::{Object, Reference};
+use super::super::releases::History;
 use super::manifests::{deletes_itself, read};
 use crate::domain::addon::Secrets;
 
@@ -70,13 +73,40 @@ impl Maker {
     }
 }
 
+/// A release that was read, and what from. Each look asks for it, and a record holds megabytes of YAML.
+pub(in super::super) struct ReadRelease {
+    history: History,
+    /// They tell which of its objects live in namespaces.
+    kinds: Arc<Kinds>,
+    installed: Option<Installed>,
+}
+
 impl Client {
     /// The release as its newest record tells it; `None` when there is no record.
     ///
     /// # Errors
     /// When the server does not answer, or a record cannot be read.
     pub async fn installed(&self, namespace: &str, release: &str) -> Result<Option<Installed>> {
-        let Some(latest) = self.newest_revision(namespace, release).await? else { return Ok(None) };
+        let history = self.history(namespace, release).await?;
+        let Some(newest) = history.keys().next_back().copied() else { return Ok(None) };
+        let (kinds, key) = (self.kinds().await?, (namespace.to_owned(), release.to_owned()));
+        if let Some(read) = self.read_releases.read().await.get(&key)
+            && read.history == history
+            && Arc::ptr_eq(&read.kinds, &kinds)
+        {
+            return Ok(read.installed.clone());
+        }
+        let installed = self.installed_as(namespace, release, newest).await?;
+        self.read_releases
+            .write()
+            .await
+            .insert(key, ReadRelease { history, kinds, installed: installed.clone() });
+        Ok(installed)
+    }
+
+    async fn installed_as(&self, namespace: &str, release: &str, revision: u32) -> Result<Option<Installed>> {
+        // Gone meanwhile means that someone uninstalls it: the next look tells more.
+        let Some(latest) = self.revision(namespace, release, revision).await? else { return Ok(None) };
         if latest.record.info.status == Status::Uninstalled {
             return Ok(None);
         }

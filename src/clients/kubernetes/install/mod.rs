@@ -37,6 +37,7 @@ use super::error::{Cause, Error, Result};
 use super::releases::Revision;
 use apply::Prepared;
 use decide::{Decision, UNDER_WAY, decide, forgettable, superseded, traces};
+pub(super) use installed::ReadRelease;
 pub use installed::{Installed, Maker};
 use manifests::Owner;
 pub use manifests::{objects, read_objects};
