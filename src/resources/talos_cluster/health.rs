@@ -40,6 +40,7 @@ impl ClusterWorld<'_> {
 
     async fn health(&self, nodes: &[Node]) -> Result<(), String> {
         let mut control_planes = self.addresses(nodes, Role::ControlPlane)?;
+        self.api_servers_health().await?;
         // Those that are not ours (any more) vote in etcd all the same.
         let others = nodes.iter().filter(|node| node.labels.contains_key(CONTROL_PLANE));
         for address in others.filter_map(|node| node.internal_addresses.first()) {
@@ -78,6 +79,19 @@ impl ClusterWorld<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Asks each control plane's API server. Talos gives its pod no probe, so that its own check passes one that runs and never
+    /// serves, as with another key for Secrets.
+    async fn api_servers_health(&self) -> Result<(), String> {
+        let mut ailing = Vec::new();
+        for machine in self.machines.iter().filter(|machine| machine.member.role == Role::ControlPlane) {
+            let Some(connection) = self.connections.get(&machine.member.uid) else { continue };
+            if let Seen::Unknown(why) = self.api_server_at(connection.admin.address()).await {
+                ailing.push(format!("on machine {}: {why}", machine.member.name));
+            }
+        }
+        if ailing.is_empty() { Ok(()) } else { Err(ailing.join("; ")) }
     }
 
     /// Whether every worker that there should be by now has a node that is Ready.

@@ -262,11 +262,11 @@ impl ClusterWorld<'_> {
         if !matches!(self.seen.api_server, Some(Seen::Present(()))) {
             return;
         }
-        // Also where it is a member's address: the machine may have come back at another one.
-        self.seen.endpoint = Some(match self.client(&self.endpoint.to_string()).await {
-            Ok(client) => ready(&client).await,
-            Err(why) => Seen::Unknown(why),
-        });
+        let endpoint = self.endpoint.to_string();
+        let asked =
+            self.kubernetes.as_ref().map(|kubernetes| kubernetes.client.server().trim_end_matches('/'));
+        self.seen.endpoint =
+            Some(if asked == Some(&endpoint) { Seen::Present(()) } else { self.serves(&endpoint).await });
     }
 
     async fn look_at_members(&mut self) -> Seen<()> {
@@ -303,6 +303,18 @@ impl ClusterWorld<'_> {
             }
         }
         Seen::Unknown(last)
+    }
+
+    /// Whether the API server of the control plane at this address is ready.
+    pub(super) async fn api_server_at(&self, address: &Address) -> Seen<()> {
+        self.serves(&format!("https://{}", address.with_port(6443))).await
+    }
+
+    async fn serves(&self, server: &str) -> Seen<()> {
+        match self.client(server).await {
+            Ok(client) => ready(&client).await,
+            Err(why) => Seen::Unknown(why),
+        }
     }
 
     pub(super) async fn client(&self, server: &str) -> Result<kubernetes::Client, String> {

@@ -3,7 +3,6 @@
 use tokio::time::Instant;
 
 use super::super::report::chain;
-use super::looks::ready;
 use super::world::ClusterWorld;
 use crate::clients::talos::{Admin, Error, Service, StaticPod};
 use crate::domain::cluster::observed::Stage;
@@ -67,10 +66,7 @@ impl ClusterWorld<'_> {
             })
             .collect();
         for (uid, address) in changed {
-            let answer = match self.client(&format!("https://{}", address.with_port(6443))).await {
-                Ok(client) => ready(&client).await,
-                Err(why) => Seen::Unknown(why),
-            };
+            let answer = self.api_server_at(&address).await;
             if let (Seen::Unknown(why), Some(Stage::Running(running))) =
                 (answer, self.seen.machines.get_mut(&uid))
             {

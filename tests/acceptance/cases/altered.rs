@@ -17,7 +17,10 @@ pub(crate) fn cases() -> Vec<Trial> {
         ("altered_tokens_of_the_first_machine_keep_the_worker_out", first_warns),
         ("altered_values_of_the_first_machine_that_nobody_compares_break_nothing", first_harmless),
         ("altered_values_of_the_second_control_plane_keep_it_out_of_etcd", second_fails),
-        ("altered_keys_of_kubernetes_on_later_control_planes_keep_their_pods_from_being_ready", later_keys),
+        (
+            "altered_keys_of_kubernetes_on_later_control_planes_keep_their_api_servers_from_starting",
+            later_keys,
+        ),
         ("altered_encryption_of_the_second_control_plane_keeps_its_api_server_from_being_ready", unreadable),
         ("altered_values_of_workers_keep_them_out", workers),
     ])
