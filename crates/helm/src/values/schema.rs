@@ -138,20 +138,40 @@ const DATA: [&str; 6] = ["$vocabulary", "const", "default", "dependentRequired",
 const NAMED: [&str; 6] =
     ["$defs", "definitions", "dependencies", "dependentSchemas", "patternProperties", "properties"];
 
-fn count_steps(schema: &mut Json, keys_are_names: bool) {
+/// The drafts of JSON Schema by their own names, the newest first. They are known without being fetched.
+const DRAFTS: [&str; 5] = [
+    "https://json-schema.org/draft/2020-12/schema",
+    "https://json-schema.org/draft/2019-09/schema",
+    "http://json-schema.org/draft-07/schema",
+    "http://json-schema.org/draft-06/schema",
+    "http://json-schema.org/draft-04/schema",
+];
+
+/// The draft that Helm takes a URL for: under either scheme, and the newest where it names none.
+fn draft(url: &str) -> Option<&'static str> {
+    fn place(url: &str) -> &str {
+        url.trim_start_matches("https://").trim_start_matches("http://").trim_end_matches('#')
+    }
+    DRAFTS.into_iter().find(|draft| [place(draft), "json-schema.org/schema"].contains(&place(url)))
+}
+
+/// Has each part count its steps, and name drafts as the library knows them.
+fn prepare(schema: &mut Json, keys_are_names: bool) {
     if let Json::Object(entries) = schema {
         for (key, part) in entries.iter_mut() {
             if keys_are_names {
-                count_steps(part, false);
+                prepare(part, false);
+            } else if let ("$schema" | "$ref", Some(draft)) = (key.as_str(), part.as_str().and_then(draft)) {
+                *part = draft.into();
             } else if !DATA.contains(&key.as_str()) {
-                count_steps(part, NAMED.contains(&key.as_str()));
+                prepare(part, NAMED.contains(&key.as_str()));
             }
         }
         if !keys_are_names {
             entries.insert(STEP.to_owned(), Json::Object(Map::new()));
         }
     } else if let Json::Array(parts) = schema {
-        parts.iter_mut().for_each(|part| count_steps(part, false));
+        parts.iter_mut().for_each(|part| prepare(part, false));
     }
 }
 
@@ -181,7 +201,7 @@ impl<'value> Keyword<'value> for Step {
 fn compile(schema: &[u8], schemas: &Schemas) -> Result<Validator, Unusable> {
     let mut schema: Json = serde_json::from_slice(schema)
         .map_err(|error| Unusable::Broken(format!("the schema is not JSON: {error}\n")))?;
-    count_steps(&mut schema, false);
+    prepare(&mut schema, false);
     let missing = Arc::default();
     let given = Given { schemas: Arc::clone(schemas), missing: Arc::clone(&missing) };
     let options = jsonschema::options().with_retriever(given);
@@ -204,7 +224,7 @@ impl Retrieve for Given {
     fn retrieve(&self, uri: &Uri<String>) -> Result<Json, Box<dyn std::error::Error + Send + Sync>> {
         if let Some(schema) = self.schemas.get(uri.as_str()) {
             let mut schema = schema.clone();
-            count_steps(&mut schema, false);
+            prepare(&mut schema, false);
             return Ok(schema);
         }
         let scheme = uri.scheme().as_str();
@@ -263,7 +283,7 @@ mod tests {
             "properties": {"enum": {"properties": {"const": true, "properties": {"type": "string"}}}},
             "default": {"type": "string"},
         });
-        count_steps(&mut schema, false);
+        prepare(&mut schema, false);
         let counted = |place: &str| schema.pointer(place).and_then(|part| part.get(STEP)).is_some();
         for part in [
             "",

@@ -206,6 +206,7 @@ fn theirs(arguments: &[String], home: &Path) -> Option<String> {
         .arg("template")
         .args(arguments)
         .env_clear()
+        .env("GOGC", "400")
         .env("HOME", home)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

@@ -151,7 +151,7 @@ impl Case {
         }
         // Only what it is told, and no time zone of the machine's.
         let local_time = self.local_time.clone().unwrap_or_else(|| "UTC".into());
-        command.env_clear().env("TZ", local_time).env("HOME", folder.path());
+        command.env_clear().env("GOGC", "400").env("TZ", local_time).env("HOME", folder.path());
         let output = command.output().unwrap_or_else(|error| {
             panic!("failed to run {}: {error}: run `make lab`", lab().join("bin/helm").display())
         });

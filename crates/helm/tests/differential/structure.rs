@@ -69,6 +69,19 @@ fn values_that_break_the_schema_are_refused() {
 }
 
 #[test]
+fn a_draft_is_known_by_each_of_its_names_without_being_fetched() {
+    for draft in ["schema", "schema#", "draft-07/schema#", "draft-04/schema", "draft/2020-12/schema"] {
+        for scheme in ["http", "https"] {
+            let schema = format!(r#"{{"$schema": "{scheme}://json-schema.org/{draft}", "required": ["a"]}}"#);
+            let with =
+                |values| Inline::of("a: 1").values(values).file("values.schema.json", schema.as_bytes());
+            with("a: 1").agrees();
+            assert!(with("b: 1").both_refuse().contains("inline:\n- at '"), "{schema}");
+        }
+    }
+}
+
+#[test]
 fn ignored_files_are_not_seen() {
     Inline::of("a: {{ range $path, $_ := .Files.Glob \"**\" }}{{ $path }} {{ end }}")
         .file(".helmignore", b"# comment\n*.bak\n/docs/\nsecret/*.key\n")

@@ -218,7 +218,7 @@ fn write(path: &Path, data: &[u8]) {
 
 fn helm(home: &Path) -> Command {
     let mut command = Command::new(lab().join("bin/helm"));
-    command.env_clear().env("TZ", "UTC").env("HOME", home.join("home"));
+    command.env_clear().env("GOGC", "400").env("TZ", "UTC").env("HOME", home.join("home"));
     command
 }
 
