@@ -1,6 +1,8 @@
 //! Installing charts into a real API server, with real Helm as the judge of what it then sees.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+#[path = "kubernetes_install/alike.rs"]
+mod alike;
 #[path = "kubernetes_install/attempts.rs"]
 mod attempts;
 #[path = "kubernetes_install/deaths.rs"]

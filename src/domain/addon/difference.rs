@@ -141,6 +141,16 @@ impl FieldChange {
         let show = |value: &Value| if is_secret { SENSITIVE.to_owned() } else { shown(value) };
         let place = Place(&self.path);
         match (&self.before, &self.after) {
+            // Files mostly differ behind what is shown of them.
+            (Some(whole @ Value::String(before)), Some(other @ Value::String(after)))
+                if !is_secret && shown(whole) == shown(other) =>
+            {
+                let lines = before.split_inclusive('\n').zip(after.split_inclusive('\n'));
+                format!(
+                    "{place}: changes, first in its line {}",
+                    lines.take_while(|(old, new)| old == new).count() + 1
+                )
+            }
             (Some(before), Some(after)) => format!("{place}: {} -> {}", show(before), show(after)),
             (None, Some(after)) => format!("{place}: set to {}", show(after)),
             (Some(before), None) => format!("{place}: was {}, is unset", show(before)),
@@ -294,6 +304,12 @@ mod tests {
                 "spec.tolerations: set to [{\"key\":\"a\",\"operator\":\"Exists\"}]",
             ]
         );
+    }
+
+    #[test]
+    fn of_a_file_that_begins_as_before_the_first_line_that_differs_is_named() {
+        let with = |end: &str| json!({"data": {"a": format!("{}{end}\n", "the same\n".repeat(20))}});
+        assert_eq!(lines("ConfigMap", &with("old"), &with("new")), ["data.a: changes, first in its line 21"]);
     }
 
     #[test]

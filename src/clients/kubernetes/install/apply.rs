@@ -17,7 +17,7 @@ use super::super::releases::Revision;
 use super::super::resources::{Filter, Write};
 use super::super::watch::Watched;
 use super::hooks::{Hook, of_event, of_known_kinds};
-use super::manifests::{Owner, groups, is_definition, is_kept, placed, read, trace};
+use super::manifests::{Owner, groups, is_definition, is_kept, of_release, placed, read, trace};
 use super::own_namespace::{is_own, labelled};
 use super::{Installation, conflicts};
 use crate::domain::addon::Secrets;
@@ -91,11 +91,7 @@ impl Client {
         }
         let kinds = self.refresh_kinds().await?;
         let place = |objects| placed(objects, &wanted.namespace, &kinds);
-        let mut objects = Vec::new();
-        for manifest in &rendered.manifests {
-            objects.extend(read(&manifest.path, &manifest.text)?);
-        }
-        let objects = place(objects);
+        let objects = place(of_release(&rendered)?);
         let events = if is_upgrade {
             (HookEvent::PreUpgrade, HookEvent::PostUpgrade)
         } else {

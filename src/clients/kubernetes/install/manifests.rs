@@ -101,25 +101,48 @@ pub fn read_objects(text: &str) -> std::result::Result<Vec<Object>, String> {
     })
 }
 
+/// The objects of a release as they stand in its record, each with a line break behind it: a block of lines at its end has that too.
+pub(super) fn of_release(rendered: &helm::Rendered) -> Result<Vec<Object>> {
+    let mut objects = Vec::new();
+    for manifest in &rendered.manifests {
+        objects.extend(read(&manifest.path, &format!("{}\n", manifest.text))?);
+    }
+    Ok(objects)
+}
+
 /// The objects of a text of YAML documents, lists taken apart, empty documents left out.
 pub(super) fn read(path: &str, text: &str) -> Result<Vec<Object>> {
     let wrong = |problem: String| Error::new(format!("read what {path} renders to"), Cause::Invalid(problem));
     let mut objects = Vec::new();
-    for document in parse_documents(text, Typing::V2).map_err(|error| wrong(error.to_string()))? {
+    // Kubernetes' reader ends every line, the last one too.
+    let text = format!("{}\n", text.strip_suffix('\n').unwrap_or(text));
+    for document in parse_documents(&text, Typing::V2).map_err(|error| wrong(error.to_string()))? {
         let json = values::json(document.root.into_value()).map_err(|error| wrong(error.to_string()))?;
         if json.is_null() || json.as_object().is_some_and(Map::is_empty) {
             continue;
         }
-        let items = if json.get("kind").and_then(Value::as_str) == Some("List") {
-            json.get("items").and_then(Value::as_array).cloned().unwrap_or_default()
-        } else {
-            vec![json]
-        };
-        for item in items {
+        for item in taken_apart(json) {
             objects.push(Object::new(item).map_err(|error| wrong(error.to_string()))?);
         }
     }
     Ok(objects)
+}
+
+/// The items of a list, of whatever kind, else the object itself. In a `ConfigMapList` they need not say that they are ConfigMaps.
+fn taken_apart(mut json: Value) -> Vec<Value> {
+    let of_items = json["kind"].as_str().and_then(|kind| kind.strip_suffix("List")).map(str::to_owned);
+    // An `AllowList` without items is an object like any other.
+    let Some(kind) = of_items.filter(|kind| kind.is_empty() || json.get("items").is_some()) else {
+        return vec![json];
+    };
+    let Value::Array(mut items) = json["items"].take() else { return Vec::new() };
+    for item in items.iter_mut().filter_map(Value::as_object_mut) {
+        if !item.contains_key("kind") && !item.contains_key("apiVersion") {
+            item.insert("kind".to_owned(), kind.clone().into());
+            item.insert("apiVersion".to_owned(), json["apiVersion"].clone());
+        }
+    }
+    items.into_iter().flat_map(taken_apart).collect()
 }
 
 /// Puts an object where it lives: the release's namespace unless it names one, none for cluster-wide kinds. A kind
@@ -192,6 +215,16 @@ mod tests {
         let names: Vec<_> =
             read("a", text).unwrap().iter().map(|object| object.reference().to_string()).collect();
         assert_eq!(names, ["ConfigMap a", "Secret b"]);
+    }
+
+    #[test]
+    fn lists_of_one_kind_and_lists_in_lists_are_taken_apart_too() {
+        let text = "{apiVersion: v1, kind: List, items: [{apiVersion: v1, kind: ConfigMapList, items: [metadata: {name: a}]}]}\n\
+                    --- {apiVersion: v1, kind: SecretList, items: null}\n\
+                    --- {apiVersion: x.y/v1, kind: AllowList, metadata: {name: b}}\n";
+        let names: Vec<_> =
+            read("a", text).unwrap().iter().map(|object| object.reference().to_string()).collect();
+        assert_eq!(names, ["ConfigMap a", "AllowList b"]);
     }
 
     #[test]

@@ -11,7 +11,7 @@ use super::super::object::{Object, Reference};
 use super::Installation;
 use super::apply::is_same;
 use super::decide::{Decision, decide, last_complete};
-use super::manifests::{is_kept, placed, read};
+use super::manifests::{is_kept, of_release, placed, read};
 use super::own_namespace::{is_own, labelled};
 use crate::domain::addon::{Secrets, between};
 
@@ -65,12 +65,8 @@ impl Client {
         let place = |objects| {
             labelled(placed(objects, &wanted.namespace, &kinds), &wanted.namespace, &wanted.namespace_labels)
         };
-        let mut after = Vec::new();
-        for manifest in &rendered.manifests {
-            after.extend(read(&manifest.path, &manifest.text)?);
-        }
         // All at once: some may define the kinds of others.
-        let after = place(after);
+        let after = place(of_release(&rendered)?);
         let complete = last_complete(&revisions);
         let before = match complete {
             Some(complete) => place(read(&complete.record.secret_name(), &complete.record.manifest)?),
