@@ -9,8 +9,19 @@ use super::table::{Table, lab, ratio, spread};
 
 const RUNS: usize = 15;
 
+/// The releases, each with its chart and its values. Cilium's defaults make two RSA keys, which is no work of an engine.
+const RELEASES: [(&str, &str, &str); 3] = [
+    ("cilium", "cilium-1.20.2.tgz", "{}"),
+    ("cilium-without-keys", "cilium-1.20.2.tgz", r#"{"hubble": {"tls": {"auto": {"method": "cronJob"}}}}"#),
+    ("cert-manager", "cert-manager-v1.21.2.tgz", r#"{"crds": {"enabled": true}}"#),
+];
+
+fn values(name: &str) -> &'static str {
+    RELEASES.iter().find(|(known, ..)| *known == name).map_or("{}", |(.., values)| values)
+}
+
 pub(crate) fn measure(table: &mut Table) {
-    for (name, archive) in [("cilium", "cilium-1.20.2.tgz"), ("cert-manager", "cert-manager-v1.21.2.tgz")] {
+    for (name, archive, _) in RELEASES {
         let chart = lab("charts").join(archive);
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
         for _ in 0..RUNS {
@@ -55,7 +66,8 @@ fn render(name: &str, chart: &Path) -> Result<Duration, String> {
     };
     let environment = helm::Environment { now: jiff::Timestamp::now(), seed: [7; 32] };
     let capabilities = helm::Capabilities::offline();
-    helm::render(&chart, &helm::Values::new(), &release, &capabilities, &helm::NoCluster, &environment)
+    let values = helm::Values::from_yaml(values(name)).map_err(|error| error.to_string())?;
+    helm::render(&chart, &values, &release, &capabilities, &helm::NoCluster, &environment)
         .map_err(|error| error.to_string())?;
     Ok(start.elapsed())
 }
@@ -79,7 +91,7 @@ fn alone(name: &str, chart: &Path) -> Command {
 fn helm_template(name: &str, chart: &Path) -> Command {
     let mut command = Command::new(lab("bin/helm"));
     command
-        .args(["template", name])
+        .args(["template", name, "--set-json", values(name)])
         .arg(chart)
         .env_clear()
         .envs(std::env::vars().filter(|(key, _)| key == "HOME" || key == "PATH").collect::<BTreeMap<_, _>>());

@@ -19,6 +19,11 @@ use std::process::ExitCode;
 
 use table::Table;
 
+/// The provider's.
+#[cfg(target_env = "musl")]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 type Measure = fn(&mut Table);
 
 /// The argument with which this program renders a chart and does nothing else.

@@ -1,7 +1,6 @@
 //! From the start of the process to the handshake line, its memory then, and the program's size.
 
 use std::io::{BufRead, BufReader};
-use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -32,21 +31,14 @@ pub(crate) fn measure(table: &mut Table) {
     let against = "terraform-provider-talos 0.11: 22 ms, 51 MiB, 73 MB";
     table.row(WHAT, spread(times), against.to_owned(), BUDGET);
     table.row("memory at handshake", format!("{:.1} MiB", memory as f64 / 1024.0), String::new(), "< 15 MiB");
-    table.row("program", size(Path::new(PROGRAM)), "with the system's C library".to_owned(), "");
-    table.row("program, static", size(&without_libraries()), String::new(), "< 20 MiB");
-}
-
-fn size(program: &Path) -> String {
-    let found = std::fs::metadata(program);
-    found.map_or_else(|_| "not built".to_owned(), |found| format!("{:.1} MB", found.len() as f64 / 1e6))
-}
-
-/// Where `make bench` builds the static program, if it can.
-fn without_libraries() -> PathBuf {
-    let program = Path::new(PROGRAM);
-    let builds = program.ancestors().nth(2).unwrap_or(program);
-    let target = format!("{}-unknown-linux-musl", std::env::consts::ARCH);
-    builds.join(target).join("release").join(program.file_name().unwrap_or_default())
+    let size = std::fs::metadata(PROGRAM).map(|found| format!("{:.1} MiB", found.len() as f64 / 1_048_576.0));
+    let linked = if cfg!(target_feature = "crt-static") { "static" } else { "with the system's C library" };
+    table.row(
+        "program",
+        size.unwrap_or_else(|error| format!("failed: {error}")),
+        linked.to_owned(),
+        "< 20 MiB static",
+    );
 }
 
 /// What Terraform makes for each connection: a certificate of its own, with a P-521 key. With it the program makes its own,

@@ -12,7 +12,7 @@ use jiff::SignedDuration;
 use serde_json::{Value, json};
 
 use super::table::{Table, lab};
-use super::tofu::{HEADER, Modules, PROGRAM};
+use super::tofu::{HEADER, Modules};
 use steps::{ASIDE, BACK, Logs, Wait};
 
 const RUNS: usize = 3;
@@ -92,7 +92,9 @@ const DATA: &str = "simulator";
 
 impl Simulator {
     fn start(folder: &Path, machines: &[(&str, String); 2]) -> std::io::Result<Self> {
-        let program = Path::new(PROGRAM).with_file_name("kontinuum-simulator");
+        let program = std::env::var_os("KONTINUUM_SIMULATOR").map(PathBuf::from);
+        let program =
+            program.ok_or_else(|| std::io::Error::other("no simulator is named: run `make bench`"))?;
         let world = folder.join("world.yaml");
         let machines: Vec<Value> = machines
             .iter()

@@ -97,7 +97,8 @@ func pack(provider, name string) ([]byte, error) {
 	defer opened.Close()
 	var packed bytes.Buffer
 	archive := zip.NewWriter(&packed)
-	header := &zip.FileHeader{Name: name, Method: zip.Deflate}
+	// Its layer is compressed, and unpacked once a node. This is unpacked by every Job.
+	header := &zip.FileHeader{Name: name, Method: zip.Store}
 	// Clients keep the mode.
 	header.SetMode(0o755)
 	file, err := archive.CreateHeader(header)
