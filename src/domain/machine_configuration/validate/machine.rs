@@ -76,11 +76,9 @@ fn install(install: Option<&Value>, verdict: &mut Verdict) {
                 place,
                 "kontinuum refuses an empty selector: it matches any disk",
             );
-            verdict.error_if(
-                !path.is_empty(),
-                place,
-                "kontinuum refuses `disk` beside `diskSelector`: the path would not count",
-            );
+            if !path.is_empty() {
+                verdict.warning(place, "kontinuum warns that `disk` does not count beside `diskSelector`");
+            }
         }
     }
     let has_arguments = !list(install, &["extraKernelArgs"]).is_empty();

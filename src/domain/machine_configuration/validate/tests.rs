@@ -242,3 +242,9 @@ fn a_machine_without_a_disk_is_refused_unless_it_is_installed() {
     let text = "machine: {install: {disk: {$patch: delete}}}";
     refused(Role::Worker, NEW, text, "machine.install", "either disk or diskSelector");
 }
+
+#[test]
+fn a_selector_beside_a_disk_is_taken_as_by_talos_and_said_to_win() {
+    let verdict = patched(Role::Worker, NEW, "machine: {install: {diskSelector: {type: nvme}}}");
+    assert!(verdict.is_acceptable() && verdict.warnings.len() == 1, "{verdict:?}");
+}
