@@ -39,7 +39,11 @@ impl Pace {
     pub(super) fn waits_for(&mut self, waiting: &Waiting) {
         let must_be_asked = matches!(
             waiting,
-            Waiting::Installing { .. } | Waiting::Silent { .. } | Waiting::EtcdUnknown { .. } | Waiting::EtcdJoin { .. } | Waiting::ApiServer { .. }
+            Waiting::Installing { .. }
+                | Waiting::Silent { .. }
+                | Waiting::EtcdUnknown { .. }
+                | Waiting::EtcdJoin { .. }
+                | Waiting::ApiServer { .. }
         );
         self.watched_since = (!must_be_asked).then(Instant::now);
     }

@@ -169,6 +169,15 @@ impl Inventory {
         uid: &Uid,
         mut change: impl FnMut(&mut B) + Send,
     ) -> Result<Option<Stored<B>>, InventoryError> {
+        self.change_by(uid, &mut change).await
+    }
+
+    /// Compiled once for each kind of record, and not for each of sixty callers.
+    async fn change_by<B: Body + Clone + PartialEq>(
+        &self,
+        uid: &Uid,
+        change: &mut (dyn FnMut(&mut B) + Send),
+    ) -> Result<Option<Stored<B>>, InventoryError> {
         let race = Race::begin();
         loop {
             let Some(mut stored) = self.find_by_uid::<B>(uid).await? else { return Ok(None) };

@@ -79,6 +79,10 @@ impl Place {
     /// Refuses patches that can't be applied in this place, and warns of those that need others beneath them: those of
     /// the cluster and the pool are not known here.
     pub(super) fn check(&self, patches: &[Secret]) -> Diagnostics {
+        // Most machines have none, and each is asked about several times a plan.
+        if patches.is_empty() {
+            return Diagnostics::default();
+        }
         self.judge(&self.inputs(), patches).map(|judged| said(&judged)).unwrap_or_default()
     }
 

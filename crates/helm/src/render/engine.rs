@@ -33,14 +33,13 @@ pub(super) fn run(
     lookup: &(dyn Lookup + Sync),
     environment: &Environment,
 ) -> Result<BTreeMap<String, Vec<u8>>, Error> {
-    let keys = Supply::for_templates(texts(chart).into_iter());
     std::thread::scope(|threads| {
         let thread = std::thread::Builder::new().name("helm-templates".to_owned()).stack_size(STACK);
         let render = || {
             let values = coalesce::coalesce(chart, values)?;
             schema::validate(chart, &values)?;
             fits(chart, capabilities)?;
-            let random = Random::new(environment.seed);
+            let (random, keys) = (Random::new(environment.seed), Supply::default());
             let asked = Rc::new(Cell::new(false));
             let shared = Shared::new(release, capabilities, &asked);
             render(chart, values, &shared, World { lookup, now: environment.now, random, keys, asked })
@@ -64,12 +63,6 @@ fn fits(chart: &Chart, capabilities: &Capabilities) -> Result<(), Error> {
         constraint: constraint.clone(),
         version: capabilities.kube_version.version().to_owned(),
     })
-}
-
-/// All templates of a chart and its sub-charts, in no order.
-fn texts(chart: &Chart) -> Vec<&[u8]> {
-    let own = chart.templates.iter().map(|file| &*file.data);
-    own.chain(chart.dependencies.iter().flat_map(texts)).collect()
 }
 
 fn render(
