@@ -8,8 +8,8 @@ use std::cell::Cell;
 
 use crate::value::Value;
 
-/// In bytes made or looked at.
-const MOST: usize = 1 << 30;
+/// In bytes made or looked at. A fuzzer would spend its time on inputs that take seconds to get there.
+const MOST: usize = if cfg!(fuzzing) { 1 << 25 } else { 1 << 30 };
 
 /// What a value costs besides its text.
 pub(crate) const VALUE: usize = 64;
@@ -21,7 +21,7 @@ pub(crate) const PART: usize = 4 * VALUE;
 pub(crate) const PARSED: usize = 16;
 
 /// What takes as long as some milliseconds of anything else: a hash that is slow by design, a key's primes.
-pub(crate) const SLOW: usize = MOST / 100;
+pub(crate) const SLOW: usize = (1 << 30) / 100;
 
 thread_local! {
     static SPENT: Cell<usize> = const { Cell::new(0) };

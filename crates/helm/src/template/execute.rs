@@ -25,7 +25,7 @@ const MAX_DEPTH: usize = 12_000;
 const MAX_ITERATIONS: usize = 1_000_000;
 
 /// How many parts of templates one rendering may go through; a large chart takes a million.
-const MAX_STEPS: usize = 50_000_000;
+const MAX_STEPS: usize = if cfg!(fuzzing) { 500_000 } else { 50_000_000 };
 
 /// How much one rendering may hold as text in all its templates, in bytes.
 const MAX_OUTPUT: usize = 256 * 1024 * 1024;
