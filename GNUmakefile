@@ -6,10 +6,13 @@ SHELL := bash
 .DELETE_ON_ERROR:
 
 CARGO ?= cargo
+# Cargo counts processors itself, also under `make --jobs`.
+unexport MAKEFLAGS MFLAGS
+TARGET := $(abspath $(or $(CARGO_TARGET_DIR),target))
 CACHE := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/kontinuum
 
 # The version is pinned since a newer one may find more, on an unchanged tree.
-DENY_VERSION := 0.20.2
+DENY_VERSION := 0.19.0
 DENY := $(CACHE)/tools/cargo-deny-$(DENY_VERSION)/bin/cargo-deny
 
 VERSION = $(shell sed -n '/^\[workspace.package\]/,/^\[/s/^version = "\(.*\)"/\1/p' Cargo.toml)
@@ -36,8 +39,10 @@ verify: $(DENY) ## Format, lints, layers, stale docs, dependencies
 	$(CARGO) test --locked --workspace --quiet --test layers --test docs
 	$(DENY) --locked check --hide-inclusion-graph bans licenses sources
 
-# Compiled without optimisation: it looks at some three hundred crates, and building it counts for more.
+# conda-forge's build where micromamba is there. Else compiled without optimisation: building it takes longer than it ever runs.
 $(DENY):
+	{ command -v micromamba >/dev/null && micromamba create --quiet --yes --channel conda-forge \
+		--prefix $(CACHE)/tools/cargo-deny-$(DENY_VERSION) cargo-deny=$(DENY_VERSION); } || \
 	$(CARGO) install --locked --debug --quiet --root $(CACHE)/tools/cargo-deny-$(DENY_VERSION) \
 		--target-dir $(CACHE)/tools/target cargo-deny@$(DENY_VERSION)
 	rm -rf $(CACHE)/tools/target
@@ -48,7 +53,7 @@ lab: ## Build the real programs that the tests run against (ten minutes the firs
 
 .PHONY: test
 test: lab ## Run every test but those of the next two targets
-	$(CARGO) test --locked --workspace --no-fail-fast
+	CARGO="$(CARGO)" tests/run
 
 .PHONY: test-cluster-api
 test-cluster-api: lab ## Run Cluster API's own control plane on the modules for CAPTF, through its whole life (needs root)
@@ -77,7 +82,7 @@ captf-image: ## Build the images that CAPTF runs, as OCI layouts in target/captf
 
 .PHONY: captf-check
 captf-check: lab captf-image ## Judge the modules and images for CAPTF by its contract, and run them as its Jobs do
-	KONTINUUM_CAPTF_IMAGES="$(abspath $(or $(CARGO_TARGET_DIR),target))/captf" $(CARGO) test --locked --test captf
+	KONTINUUM_CAPTF_IMAGES="$(TARGET)/captf" $(CARGO) test --locked --test captf
 
 .PHONY: quickstart
 quickstart: ## A cluster on simulated machines: build, apply, show
@@ -87,11 +92,12 @@ quickstart: ## A cluster on simulated machines: build, apply, show
 quickstart-down: ## Take the quick start's cluster down and remove all of it
 	examples/quickstart/down
 
+# For some of them: `make bench FIGURES="waits plan"`.
+FIGURES ?=
+
 .PHONY: bench
-bench: lab ## Print the figures, each beside what it is measured against (a release build first)
-	$(CARGO) build --locked --release --package simulator
-	$(if $(STATIC),$(CARGO) build --locked --release --target $(STATIC))
-	$(CARGO) bench --locked --bench figures
+bench: lab build ## Print the figures, each beside what it is measured against (of the release that `make install` builds)
+	KONTINUUM_SIMULATOR="$(TARGET)/debug/kontinuum-simulator" $(CARGO) bench --locked $(STATIC:%=--target %) --bench figures -- $(FIGURES)
 
 .PHONY: docs
 docs: ## Write docs/ from the models and the examples
@@ -99,10 +105,10 @@ docs: ## Write docs/ from the models and the examples
 
 .PHONY: install
 install: ## Build the release and put it where Terraform and OpenTofu look for local providers
-	$(CARGO) build --locked --release $(STATIC:%=--target %)
+	$(CARGO) build --locked --release --workspace --bin terraform-provider-kontinuum $(STATIC:%=--target %)
 	@for host in registry.terraform.io registry.opentofu.org; do \
 		folder=$(PLUGINS)/$$host/kontinuum/kontinuum/$(VERSION)/$(PLATFORM); \
-		install -D -m 755 "$${CARGO_TARGET_DIR:-target}/$(STATIC)/release/terraform-provider-kontinuum" \
+		install -D -m 755 "$(TARGET)/$(STATIC)/release/terraform-provider-kontinuum" \
 			"$$folder/terraform-provider-kontinuum_v$(VERSION)"; \
 		echo "installed $$folder"; \
 	done

@@ -34,7 +34,7 @@ fn main() -> ExitCode {
     let mut arguments = Arguments::from_args();
     if arguments.test_threads.is_none() {
         // Cases wait for machines and clocks more than they compute.
-        arguments.test_threads = std::thread::available_parallelism().ok().map(|cores| cores.get() + 2);
+        arguments.test_threads = std::thread::available_parallelism().ok().map(|cores| cores.get() + 4);
     }
     let ended = libtest_mimic::run(&arguments, cases::all());
     let limit = std::env::var("KONTINUUM_AGAIN").ok().and_then(|limit| limit.parse::<usize>().ok());

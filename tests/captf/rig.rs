@@ -161,6 +161,7 @@ impl Rig {
         let mut command = Command::new(program);
         command
             .env_clear()
+            .env("GOGC", "400")
             .env("PATH", std::env::var_os("PATH").unwrap_or_default())
             .env("HOME", self.folder.path().join("home"))
             .env("TF_CLI_CONFIG_FILE", installation)

@@ -109,7 +109,7 @@ fn start(folder: &Path, name: &str, arguments: &[String]) -> (PathBuf, Child) {
     let mut command = Command::new(program(name));
     command.args(arguments).stdin(Stdio::null()).stdout(log.try_clone().expect("a log")).stderr(log);
     // It lives for minutes, on few cores: memory is cheaper than collecting it.
-    command.env("GOGC", "400");
+    command.env("GOGC", "400").env("GOMAXPROCS", "1");
     let child = command.spawn().unwrap_or_else(|error| panic!("start {name}: {error}"));
     (path, child)
 }

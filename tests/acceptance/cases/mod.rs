@@ -34,6 +34,7 @@ mod upgraded;
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use libtest_mimic::{Failed, Trial};
 
@@ -42,9 +43,12 @@ use crate::rig::Rig;
 
 type Case = fn(&mut Rig) -> Result<(), Failed>;
 
+/// The time of a case that takes longer is shown: [`LONGEST`] is kept by it.
+const NOTABLE: Duration = Duration::from_secs(30);
+
 /// How the names of the longest cases begin. These come first, so that none of them is waited for alone in the end. In between
 /// stand those that come far within a given time only where not all others are making clusters too.
-const LONGEST: [&str; 17] = [
+const LONGEST: [&str; 19] = [
     "three_control_planes_and_two_workers_become_ready_and_come_",
     "fault_whoever_dies_",
     "interrupted_",
@@ -56,12 +60,14 @@ const LONGEST: [&str; 17] = [
     "altered_values_of_the_second_",
     "fault_",
     "changed_",
+    "metal_one_",
     "altered_keys_",
     "a_running_cluster_",
     "further_addons_are_",
     "altered_tokens_",
-    "metal_",
     "altered_",
+    "a_single_machine_",
+    "releases_",
 ];
 
 /// Every case with every client that it is for.
@@ -145,7 +151,11 @@ fn with(clients: &[Client], name: &str, case: Case) -> Vec<Trial> {
                     case(&mut rig)?;
                     rig.shows_no_secret()
                 };
+                let began = Instant::now();
                 let ended = catch_unwind(AssertUnwindSafe(shown));
+                if began.elapsed() > NOTABLE {
+                    eprintln!("{:>4} s  {named}", began.elapsed().as_secs());
+                }
                 if !matches!(ended, Ok(Ok(()))) {
                     FAILED.lock().unwrap_or_else(PoisonError::into_inner).push((named, client.name()));
                 }

@@ -64,6 +64,8 @@ impl Program {
             )
             // These live for minutes, many at a time on few cores: memory is cheaper than collecting it.
             .env("GOGC", "400")
+            // Mostly idle, their threads would spend more on waking one another than on work.
+            .env("GOMAXPROCS", "1")
             .envs(self.environment.iter().map(|(name, value)| (name, value)))
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
