@@ -97,6 +97,13 @@ fn refuses_what_is_too_deep_too_large_or_recursive() {
 }
 
 #[test]
+fn a_long_text_is_not_copied_without_end() {
+    let copies = |count| format!("a: &a {}\nb: [{}]", "x".repeat(1 << 20), "*a,".repeat(count));
+    assert!(parse_documents(&copies(3), Typing::V2).is_ok());
+    assert!(matches!(problem(&copies(100), Typing::V2).2, Problem::TooManyAliases(_)));
+}
+
+#[test]
 fn anchors_around_anchors_take_no_more_memory_than_is_allowed() {
     let anchors: String = (0..200).map(|level| format!("&a{level} [")).collect();
     let text = format!("{anchors}{}{}", "x,".repeat(30_000), "]".repeat(200));

@@ -187,9 +187,10 @@ impl<'text> Reader<'text> {
     }
 }
 
+/// What a copy of a node costs, in values: a long text counts as the many that would take its memory.
 fn count(node: &Node) -> usize {
     match &node.content {
-        Content::Scalar(_) => 1,
+        Content::Scalar(scalar) => 1 + scalar.text.len() / 128,
         Content::Sequence(items) => 1 + items.iter().map(count).sum::<usize>(),
         Content::Mapping(pairs) => {
             1 + pairs.iter().map(|(key, value)| count(key) + count(value)).sum::<usize>()
