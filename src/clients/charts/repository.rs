@@ -118,7 +118,29 @@ fn joined(base: &Url, location: &str) -> Result<Url, Cause> {
     Ok(url)
 }
 
+/// An index in JSON, which has escapes that Go's YAML has not.
+#[derive(serde::Deserialize)]
+struct JsonIndex {
+    entries: BTreeMap<String, Vec<JsonEntry>>,
+}
+
+#[derive(serde::Deserialize)]
+struct JsonEntry {
+    version: String,
+    digest: Option<String>,
+    urls: Vec<String>,
+}
+
 pub(super) fn parse(index: &[u8]) -> Result<BTreeMap<String, Vec<Published>>, String> {
+    if let Ok(JsonIndex { entries }) = serde_json::from_slice(index) {
+        let one = |entry: &JsonEntry| {
+            Some(Published::new(&entry.version, entry.digest.as_deref(), entry.urls.first()?))
+        };
+        return Ok(entries
+            .into_iter()
+            .map(|(name, all)| (name, all.iter().filter_map(one).collect()))
+            .collect());
+    }
     let text = std::str::from_utf8(index).map_err(|error| error.to_string())?;
     let document = parse_document(text, Typing::V2).map_err(|error| error.to_string())?;
     let index = document.ok_or("expected an index, got nothing")?.root.into_value();
@@ -133,12 +155,23 @@ pub(super) fn parse(index: &[u8]) -> Result<BTreeMap<String, Vec<Published>>, St
 
 /// Entries that lack what they need are passed over, as Helm does: others may be fine.
 fn published(entry: &Value) -> Option<Published> {
-    let digest = entry.field("digest").and_then(Value::as_str).filter(|digest| !digest.is_empty());
-    Some(Published {
-        version: entry.field("version")?.as_str()?.to_owned(),
-        digest: digest.map(|digest| digest.trim_start_matches("sha256:").to_ascii_lowercase()),
-        location: entry.field("urls")?.as_sequence()?.first()?.as_str()?.to_owned(),
-    })
+    let location = entry.field("urls")?.as_sequence()?.first()?.as_str()?;
+    Some(Published::new(
+        entry.field("version")?.as_str()?,
+        entry.field("digest").and_then(Value::as_str),
+        location,
+    ))
+}
+
+impl Published {
+    fn new(version: &str, digest: Option<&str>, location: &str) -> Self {
+        let digest = digest.filter(|digest| !digest.is_empty());
+        Self {
+            version: version.to_owned(),
+            digest: digest.map(|digest| digest.trim_start_matches("sha256:").to_ascii_lowercase()),
+            location: location.to_owned(),
+        }
+    }
 }
 
 #[cfg(test)]
@@ -155,6 +188,13 @@ mod tests {
         assert_eq!(charts["a"][0].digest.as_deref(), Some("ab"));
         assert!(parse(b"apiVersion: v1\n").is_err());
         assert!(parse(b"<html></html>").is_err());
+    }
+
+    #[test]
+    fn an_index_in_json_may_have_all_its_escapes() {
+        let index =
+            br#"{"entries": {"a": [{"version": "1.0.0", "urls": ["b\/a.tgz"], "icon": "\ud83d\ude00"}]}}"#;
+        assert_eq!(parse(index).unwrap()["a"][0].location, "b/a.tgz");
     }
 
     #[test]

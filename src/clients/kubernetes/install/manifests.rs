@@ -114,10 +114,7 @@ pub(super) fn of_release(rendered: &helm::Rendered) -> Result<Vec<Object>> {
 pub(super) fn read(path: &str, text: &str) -> Result<Vec<Object>> {
     let wrong = |problem: String| Error::new(format!("read what {path} renders to"), Cause::Invalid(problem));
     let mut objects = Vec::new();
-    // Kubernetes' reader ends every line, the last one too.
-    let text = format!("{}\n", text.strip_suffix('\n').unwrap_or(text));
-    for document in parse_documents(&text, Typing::V2).map_err(|error| wrong(error.to_string()))? {
-        let json = values::json(document.root.into_value()).map_err(|error| wrong(error.to_string()))?;
+    for json in documents(text).map_err(wrong)? {
         if json.is_null() || json.as_object().is_some_and(Map::is_empty) {
             continue;
         }
@@ -128,11 +125,24 @@ pub(super) fn read(path: &str, text: &str) -> Result<Vec<Object>> {
     Ok(objects)
 }
 
+/// As Kubernetes' reader has them: it takes JSON as JSON, and ends every line of YAML, the last one too.
+fn documents(text: &str) -> std::result::Result<Vec<Value>, String> {
+    if let Ok(object) = serde_json::from_str(text) {
+        return Ok(vec![Value::Object(object)]);
+    }
+    let text = format!("{}\n", text.strip_suffix('\n').unwrap_or(text));
+    let documents = parse_documents(&text, Typing::V2).map_err(|error| error.to_string())?.into_iter();
+    documents
+        .map(|document| values::json(document.root.into_value()).map_err(|error| error.to_string()))
+        .collect()
+}
+
 /// The items of a list, of whatever kind, else the object itself. In a `ConfigMapList` they need not say that they are ConfigMaps.
 fn taken_apart(mut json: Value) -> Vec<Value> {
     let of_items = json["kind"].as_str().and_then(|kind| kind.strip_suffix("List")).map(str::to_owned);
     // An `AllowList` without items is an object like any other.
-    let Some(kind) = of_items.filter(|kind| kind.is_empty() || json.get("items").is_some()) else {
+    let has_items = matches!(json.get("items"), Some(Value::Array(_) | Value::Null));
+    let Some(kind) = of_items.filter(|kind| kind.is_empty() || has_items) else {
         return vec![json];
     };
     let Value::Array(mut items) = json["items"].take() else { return Vec::new() };
@@ -221,10 +231,16 @@ mod tests {
     fn lists_of_one_kind_and_lists_in_lists_are_taken_apart_too() {
         let text = "{apiVersion: v1, kind: List, items: [{apiVersion: v1, kind: ConfigMapList, items: [metadata: {name: a}]}]}\n\
                     --- {apiVersion: v1, kind: SecretList, items: null}\n\
-                    --- {apiVersion: x.y/v1, kind: AllowList, metadata: {name: b}}\n";
+                    --- {apiVersion: x.y/v1, kind: AllowList, metadata: {name: b}, items: {c: d}}\n";
         let names: Vec<_> =
             read("a", text).unwrap().iter().map(|object| object.reference().to_string()).collect();
         assert_eq!(names, ["ConfigMap a", "AllowList b"]);
+    }
+
+    #[test]
+    fn an_object_in_json_may_have_all_its_escapes() {
+        let text = r#"{"apiVersion": "x.y\/v1", "kind": "Widget", "metadata": {"name": "a"}}"#;
+        assert_eq!(read("a", text).unwrap()[0].reference().api_version, "x.y/v1");
     }
 
     #[test]
