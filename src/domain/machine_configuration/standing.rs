@@ -85,7 +85,9 @@ fn install_disk(install: Option<&Value>) -> InstallDisk {
     let own = |key: &str| install?.field(key)?.as_str().filter(|text| !text.is_empty()).map(str::to_owned);
     let selector = |key: &str| install?.at(&["diskSelector", key])?.as_str().map(str::to_owned);
     InstallDisk {
-        path: own("disk"),
+        // Beside a selector it does not count, and `talosctl gen config` always writes one.
+        path: own("disk")
+            .filter(|_| install.and_then(|install| install.field("diskSelector")?.as_mapping()).is_none()),
         serial: selector("serial"),
         wwid: selector("wwid"),
         model: selector("model"),
@@ -159,6 +161,13 @@ mod tests {
         let read = Standing::read(text.expose()).unwrap();
         assert!(!read.control_plane && read.serving_certificates);
         assert_eq!((read.node_labels, read.node_taints), (inputs.node_labels, inputs.node_taints));
+    }
+
+    #[test]
+    fn a_path_beside_a_selector_is_not_the_disk_that_was_installed_on() {
+        let selector = ("diskSelector", Value::mapping([("type", Value::string("nvme"))]));
+        let read = install_disk(Some(&Value::mapping([("disk", Value::string("/dev/sda")), selector])));
+        assert_eq!(read, InstallDisk { transport: Some("nvme".to_owned()), ..InstallDisk::default() });
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //! it took the configuration (`manifest.go`, `manifest_apply.go` and `static_pod_config.go`), and tells nobody what is wrong.
 
 use serde_json::Value as Json;
-use yaml::{Problem, Typing, Value, parse_document};
+use yaml::{Problem, Typing, Value, parse_documents};
 
 use super::{Verdict, list, text};
 use crate::domain::addon::values;
@@ -117,12 +117,13 @@ fn read(text: &str) -> Result<Json, (usize, String)> {
         };
         return serde_json::from_str(text).map_err(said);
     }
-    let document = parse_document(text, Typing::V2).map_err(|error| {
+    // All of it: Talos would drop what is indented less than the first line.
+    let documents = parse_documents(text, Typing::V2).map_err(|error| {
         // Other problems quote values, which may be secrets.
         let words =
             if let Problem::Syntax(words) = error.problem { format!(": {words}") } else { String::new() };
         (error.line.max(1), format!("no YAML{words}"))
     })?;
-    let value = document.map(|document| document.root.into_value()).unwrap_or_default();
+    let value = documents.into_iter().next().map(|document| document.root.into_value()).unwrap_or_default();
     values::json(value).map_err(|_| (1, "it has keys or numbers that JSON does not have".to_owned()))
 }

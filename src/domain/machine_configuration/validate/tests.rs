@@ -168,6 +168,7 @@ fn manifests_that_would_never_arrive_are_refused() {
         ("  kind: Namespace\n  metadata: {name: x}\n", "no YAML"),
         ("metadata: {name: x}\n", kind),
         ("a text", kind),
+        ("---\n  kind: ConfigMap\n  metadata: {name: x}\ndata: {}\n", "line 4 of its contents: no YAML"),
         ("kind: Namespace\nmetadata: {name: 1}\n", name),
         (
             "# a\n---\n\nkind: List\nitems: [{kind: Namespace}]\n",
