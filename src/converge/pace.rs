@@ -41,6 +41,8 @@ impl Pace {
             waiting,
             Waiting::Installing { .. }
                 | Waiting::Silent { .. }
+                | Waiting::Clock { .. }
+                | Waiting::Endpoint { .. }
                 | Waiting::EtcdUnknown { .. }
                 | Waiting::EtcdJoin { .. }
                 | Waiting::ApiServer { .. }
