@@ -52,6 +52,9 @@ pub enum EventKind {
         /// The fault that it met, by name.
         #[serde(skip_serializing_if = "Option::is_none")]
         fault: Option<&'static str>,
+        /// Whether it only asked what a configuration would do.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        dry_run: bool,
     },
     /// A call that a fault holds; its `request` is written when it ended.
     Held {

@@ -8,9 +8,11 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use http::{HeaderMap, Request, Response};
-use http_body_util::BodyExt;
+use http_body_util::{BodyExt, Full};
 use hyper::body::{Body as HttpBody, Frame, Incoming, SizeHint};
 use jiff::Timestamp;
+use prost::Message as _;
+use talos_api::machine::ApplyConfigurationRequest;
 use tokio_util::sync::CancellationToken;
 use tonic::body::Body;
 use tonic::service::Routes;
@@ -60,7 +62,12 @@ impl Gate {
         if let Err(status) = self.routed_here(request.headers()) {
             return Ok(entry.refuse(status));
         }
-        let fault = self.faults.on_call(&method);
+        let (request, dry_run) = match with_dry_run(request).await {
+            Ok(read) => read,
+            Err(status) => return Ok(entry.refuse(status)),
+        };
+        entry.dry_run = dry_run;
+        let fault = if dry_run { self.faults.on_dry_run(&method) } else { self.faults.on_call(&method) };
         entry.fault = fault.as_ref().map(CallFault::name);
         match fault {
             Some(CallFault::Answer(code, message)) => Ok(entry.refuse(Status::new(code.0, message))),
@@ -99,10 +106,10 @@ impl Gate {
         }
     }
 
-    async fn pass(&self, mut request: Request<Incoming>, caller: Caller) -> Response<Body> {
+    async fn pass(&self, mut request: Request<Body>, caller: Caller) -> Response<Body> {
         request.extensions_mut().insert(caller);
         let mut routes = self.routes.clone();
-        match ServiceExt::<Request<Incoming>>::ready(&mut routes).await {
+        match ServiceExt::<Request<Body>>::ready(&mut routes).await {
             Ok(routes) => match routes.call(request).await {
                 Ok(response) => response,
                 Err(never) => match never {},
@@ -131,6 +138,20 @@ impl Gate {
     }
 }
 
+/// The same request, and whether it only asks what a configuration would do.
+async fn with_dry_run(request: Request<Incoming>) -> Result<(Request<Body>, bool), Status> {
+    /// gRPC puts a flag and a length before each message.
+    const PREFIX: usize = 5;
+    if !request.uri().path().ends_with("/ApplyConfiguration") {
+        return Ok((request.map(Body::new), false));
+    }
+    let (head, body) = request.into_parts();
+    let body = body.collect().await.map_err(|error| Status::cancelled(error.to_string()))?.to_bytes();
+    let message = ApplyConfigurationRequest::decode(body.get(PREFIX..).unwrap_or_default());
+    let dry_run = message.is_ok_and(|message| message.dry_run);
+    Ok((Request::from_parts(head, Body::new(Full::new(body))), dry_run))
+}
+
 impl From<Refusal> for Status {
     fn from(refusal: Refusal) -> Self {
         match refusal {
@@ -149,13 +170,14 @@ struct Entry {
     began: Instant,
     code: Code,
     fault: Option<&'static str>,
+    dry_run: bool,
 }
 
 impl Entry {
     fn new(recorder: Recorder, method: &str, caller: &Caller) -> Self {
         let (method, caller) = (method.to_owned(), caller.clone());
         let (time, began) = (Timestamp::now(), Instant::now());
-        Self { recorder, method, caller, time, began, code: Code::Cancelled, fault: None }
+        Self { recorder, method, caller, time, began, code: Code::Cancelled, fault: None, dry_run: false }
     }
 
     /// Records that the call, or only its reply, waits.
@@ -189,6 +211,7 @@ impl Drop for Entry {
             code: StatusCode(self.code),
             milliseconds: self.began.elapsed().as_secs_f64() * 1000.0,
             fault: self.fault,
+            dry_run: self.dry_run,
         };
         self.recorder.events.record_at(self.time, &self.recorder.machine, kind);
     }

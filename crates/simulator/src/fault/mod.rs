@@ -201,8 +201,18 @@ impl Faults {
 
     /// What happens to this call of a method (`package.Service/Method`); uses up one call of the fault.
     pub(crate) fn on_call(&self, method: &str) -> Option<CallFault> {
+        self.meet(method, |_| true)
+    }
+
+    /// The same for a dry run. It carries nothing out, so that it is neither held nor loses its reply.
+    pub(crate) fn on_dry_run(&self, method: &str) -> Option<CallFault> {
+        self.meet(method, |fault| !matches!(fault, Fault::Hold { .. } | Fault::DropReply { .. }))
+    }
+
+    fn meet(&self, method: &str, counts: impl Fn(&Fault) -> bool) -> Option<CallFault> {
         let mut faults = locked(&self.faults);
-        let (index, happens) = faults.iter_mut().enumerate().find_map(|(index, fault)| {
+        let mut counting = faults.iter_mut().enumerate().filter(|(_, fault)| counts(fault));
+        let (index, happens) = counting.find_map(|(index, fault)| {
             if let Fault::Hold { method: pattern, skip, reply } = fault {
                 let happens = CallFault::Hold { reply: *reply, cleared: self.cleared.subscribe() };
                 return (matches(pattern, method) && !passes(skip)).then_some((Some(index), happens));
@@ -356,6 +366,13 @@ mod tests {
         assert_eq!(happens("Bootstrap"), Some("drop-reply"));
         assert_eq!(happens("Bootstrap"), None);
         assert!(faults.list().is_empty());
+    }
+
+    #[test]
+    fn a_dry_run_leaves_a_hold_to_the_call_that_does_something() {
+        let faults = Faults::new(vec![Fault::Hold { method: "*".to_owned(), skip: 0, reply: false }]);
+        assert!(faults.on_dry_run("ApplyConfiguration").is_none());
+        assert!(faults.on_call("ApplyConfiguration").is_some());
     }
 
     #[test]
