@@ -177,11 +177,12 @@ pub fn is_discovered(record: &InstanceRecord) -> bool {
     record.facts.is_some() && (record.owner().is_some() || (record.was_discovered() && !record.runs_unknown))
 }
 
-/// Which members a pool gives back when it wants fewer: the highest names.
+/// Which members a pool gives back when it has too many: the highest names, but before them those that it never showed. These
+/// were claimed by an apply that did not end, or before an older inventory was put back, and nobody counts on them.
 #[must_use]
-pub fn surplus(members: &[Label], replicas: u32) -> Vec<Label> {
+pub fn surplus(members: &[Label], unshown: &[Label], replicas: u32) -> Vec<Label> {
     let mut sorted = members.to_vec();
-    sorted.sort();
+    sorted.sort_by_cached_key(|name| (unshown.contains(name), name.clone()));
     sorted.split_off((replicas as usize).min(sorted.len()))
 }
 
@@ -385,8 +386,8 @@ mod tests {
     #[test]
     fn the_highest_names_go_first() {
         let names: Vec<Label> = ["b", "c", "a"].iter().map(|name| Label::parse(name).unwrap()).collect();
-        let gone: Vec<_> = surplus(&names, 1).iter().map(ToString::to_string).collect();
+        let gone: Vec<_> = surplus(&names, &[], 1).iter().map(ToString::to_string).collect();
         assert_eq!(gone, ["b", "c"]);
-        assert!(surplus(&names, 9).is_empty());
+        assert!(surplus(&names, &[], 9).is_empty());
     }
 }

@@ -281,6 +281,9 @@ pub struct PoolRecord {
     /// Who declares the pool, where somebody says so: whoever says the same goes on with it, whatever its state knows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<String>,
+    /// What its user notes of it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub annotations: BTreeMap<String, String>,
     /// When its owner began to create it last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub begun: Option<Timestamp>,
@@ -321,6 +324,7 @@ impl PoolRecord {
     pub fn new(replicas: u32) -> Self {
         Self {
             owner: None,
+            annotations: BTreeMap::new(),
             begun: None,
             instances: None,
             selector: None,

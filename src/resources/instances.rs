@@ -34,6 +34,7 @@ pub struct Listed {
     uuid: Attr<String>,
     labels: Attr<Map<String>>,
     claimed_by: Attr<String>,
+    claim_annotations: Attr<Map<String>>,
     stage: Attr<String>,
     conditions: Attr<List<Condition>>,
 }
@@ -56,6 +57,7 @@ impl Model for Listed {
             &mut self.labels,
         );
         v.attribute(computed("claimed_by", "The name of the pool that claims it."), &mut self.claimed_by);
+        v.attribute(computed("claim_annotations", "That pool's `annotations`."), &mut self.claim_annotations);
         v.attribute(
             computed(
                 "stage",
@@ -84,12 +86,12 @@ impl DataSource for InstanceListing {
     ) -> Result<Listing, Diagnostics> {
         let inventory = &operation.data()?.inventory;
         let failed = |error| inventory_failed(Self::NAME, &error);
-        let pools: BTreeMap<Uid, String> = inventory
+        let pools: BTreeMap<Uid, Stored<PoolRecord>> = inventory
             .list::<PoolRecord>()
             .await
             .map_err(failed)?
             .into_iter()
-            .map(|pool| (pool.uid, pool.name))
+            .map(|pool| (pool.uid.clone(), pool))
             .collect();
         let machines = inventory.list::<InstanceRecord>().await.map_err(failed)?;
         config.inventory = inventory.location().to_string().into();
@@ -98,7 +100,7 @@ impl DataSource for InstanceListing {
     }
 }
 
-fn listed(machine: Stored<InstanceRecord>, pools: &BTreeMap<Uid, String>) -> Listed {
+fn listed(machine: Stored<InstanceRecord>, pools: &BTreeMap<Uid, Stored<PoolRecord>>) -> Listed {
     let record = machine.body;
     let facts = record.facts.as_ref();
     let mut labels = record.labels.clone();
@@ -112,6 +114,7 @@ fn listed(machine: Stored<InstanceRecord>, pools: &BTreeMap<Uid, String>) -> Lis
         (Work::Untouched, Some(_)) => "Claimed",
         (Work::Untouched, None) => "Free",
     };
+    let pool = record.claim.as_ref().and_then(|claim| pools.get(&claim.pool));
     Listed {
         name: machine.name.into(),
         uid: machine.uid.as_str().into(),
@@ -122,7 +125,8 @@ fn listed(machine: Stored<InstanceRecord>, pools: &BTreeMap<Uid, String>) -> Lis
             .into(),
         uuid: facts.map(|facts| facts.uuid.clone()).into(),
         labels: labels.into_iter().collect(),
-        claimed_by: record.claim.and_then(|claim| pools.get(&claim.pool).cloned()).into(),
+        claimed_by: pool.map(|pool| pool.name.clone()).into(),
+        claim_annotations: pool.into_iter().flat_map(|pool| pool.body.annotations.clone()).collect(),
         stage: stage.into(),
         conditions: condition::listed(&record.conditions),
     }

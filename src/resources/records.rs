@@ -7,7 +7,7 @@ use super::origin::Origin;
 use super::report::inventory_failed;
 use crate::clients::inventory::{Body, Inventory, InventoryError, Lease, Race, Stored};
 use crate::domain::membership::recognise;
-use crate::domain::names::Uid;
+use crate::domain::names::{Label, Uid};
 use crate::domain::record::{ClusterRecord, InstanceRecord, PoolRecord, Tombstone, Work};
 use crate::plugin::{Attr, Diagnostic, Diagnostics, Operation, Path};
 
@@ -66,6 +66,9 @@ pub(super) struct Private {
     /// Names of machines that a short pool could claim, as Read saw them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) free: Vec<String>,
+    /// Members of a pool with too many that Read found in the inventory, and no apply had brought into the state.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) unshown: Vec<Label>,
     /// When the certificates in the kubeconfig and the talosconfig end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) access_until: Option<Timestamp>,

@@ -23,6 +23,9 @@ const RENEWAL: Duration = Duration::from_secs(10);
 /// How long a process may go on that is ending already, since its client was killed: a sign of life until then says little.
 const ENDING: SignedDuration = SignedDuration::from_secs(10);
 
+/// How long after its end a lease is taken for abandoned. Until then a holder that hung may go on, if nobody else wanted it.
+const ABANDONED: SignedDuration = SignedDuration::from_hours(24);
+
 /// Who holds a lease: a process on a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Holder {
@@ -175,6 +178,23 @@ impl Lease {
     pub async fn release(self) -> Result<(), InventoryError> {
         self.renewing.cancel();
         give_back(&self.inventory, &self.uid, &Holder::this_process()).await
+    }
+
+    /// Deletes leases whose holders are dead or long silent: nobody takes over one on what was deleted under it.
+    ///
+    /// # Errors
+    ///
+    /// [`InventoryError`] when the leases can't be listed.
+    pub async fn sweep(inventory: &Inventory) -> Result<(), InventoryError> {
+        let (all, here) = (inventory.list::<LeaseRecord>().await?, Holder::this_process());
+        let long_ago = inventory.now().checked_sub(ABANDONED).unwrap_or(Timestamp::MIN);
+        for lease in all.iter().filter(|lease| is_free(&lease.body, &here, long_ago)) {
+            // By its revision: somebody may have taken it over meanwhile.
+            if let Err(error) = inventory.delete(lease, None).await {
+                tracing::debug!(%error, "Left an abandoned lease");
+            }
+        }
+        Ok(())
     }
 
     fn renewed(inventory: Inventory, stored: Stored<LeaseRecord>, here: Holder) -> Self {

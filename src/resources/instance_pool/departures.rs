@@ -19,6 +19,7 @@ pub(super) async fn check(
     planned: &Pool,
     members: &Planned,
 ) -> Result<(), Diagnostics> {
+    check_policy(prior, planned)?;
     let going = going(prior, planned, members);
     let is_emptied = planned.replicas.known() == Some(&0) && prior.replicas != planned.replicas;
     if going.is_empty() && !is_emptied {
@@ -45,6 +46,31 @@ pub(super) async fn check(
         .at(Path::new(at))
     };
     found.into_iter().map(refuse).collect::<Diagnostics>().into_result(())
+}
+
+/// A client deletes a machine's resource before it updates the pool, so that the machine would go by what the pool said before.
+fn check_policy(prior: &Pool, planned: &Pool) -> Result<(), Diagnostics> {
+    let (before, after) =
+        (prior.parse_data(&mut Diagnostics::new()), planned.parse_data(&mut Diagnostics::new()));
+    let attribute = if after.retain && !before.retain {
+        "deletion_policy"
+    } else if before.wipe_user_volumes && !after.wipe_user_volumes {
+        "wipe_user_volumes"
+    } else {
+        return Ok(());
+    };
+    if going(prior, planned, &Planned::Open).is_empty() {
+        return Ok(());
+    }
+    Err(Diagnostic::error(
+        format!("{attribute} would come too late for a machine that goes in the same apply"),
+        format!(
+            "A machine whose resource is deleted leaves before the pool is changed, and would be wiped as before. Apply the new \
+             {attribute} first, and take the machine out of `instances` then."
+        ),
+    )
+    .at(Path::new(attribute))
+    .into())
 }
 
 fn without_machines(cluster: &str) -> Diagnostic {
@@ -156,6 +182,17 @@ mod tests {
         let expected = "Error: the control plane of cluster \"lab\" would have no machine (at replicas)";
         assert!(refused.starts_with(expected), "{refused}");
         assert_eq!((judged("p", 1).await, judged("another", 0).await), (Ok(()), Ok(())));
+    }
+
+    #[test]
+    fn no_machine_is_deleted_in_the_apply_that_is_to_save_its_data() {
+        let (both, one) = (pool(&["a", "b"], &["a", "b"]), pool(&["a"], &["a", "b"]));
+        let retaining = |pool: &Pool| Pool { deletion_policy: "retain".into(), ..pool.clone() };
+        let refused = check_policy(&both, &retaining(&one)).unwrap_err().to_string();
+        assert!(refused.contains("deletion_policy would come too late"), "{refused}");
+        assert!(check_policy(&Pool { wipe_user_volumes: true.into(), ..both.clone() }, &one).is_err());
+        assert_eq!(check_policy(&both, &retaining(&both)), Ok(()));
+        assert_eq!(check_policy(&retaining(&both), &retaining(&one)), Ok(()));
     }
 
     #[test]

@@ -32,7 +32,7 @@ use super::records::{self, Look, Owned, Private, begin, bury, bury_if, is_there,
 use super::report::{chain, inventory_failed, stopped};
 use super::talos_cluster::half_made;
 use super::under_way::attended;
-use crate::clients::inventory::{Inventory, Race, Stored};
+use crate::clients::inventory::{Inventory, Lease, Race, Stored};
 use crate::domain::claim::{Candidacy, Machine, is_forsaken, judge, surplus};
 use crate::domain::condition::{Status, Verdict, dated};
 use crate::domain::names::{Label, Uid};
@@ -70,8 +70,7 @@ impl Resource for InstancePools {
     async fn plan(&self, change: Change<Pool>, operation: &Operation<Clients>) -> Result<Pool, Diagnostics> {
         let mut planned = change.planned;
         let Some(prior) = change.prior else { return Ok(planned) };
-        let private = Private::of(operation);
-        let members = plan::members(&prior, &planned, !private.free.is_empty());
+        let members = plan::members(&prior, &planned, &Private::of(operation));
         departures::check(operation, &prior, &planned, &members).await?;
         plan::apply(members, &mut planned);
         Ok(planned)
@@ -133,7 +132,9 @@ impl Resource for InstancePools {
             all = recall::completed(inventory, &stored, &shown).await.map_err(failed)?;
         }
         let id = inventory.id().await.map_err(failed)?;
-        let Some(all) = all else {
+        let disputed = recall::disputed(keys, &uid, &shown, all.as_deref().unwrap_or_default()).await;
+        operation.warn(disputed.iter().map(|machine| recall::dispute(&what, machine)));
+        let Some(all) = all.filter(|_| disputed.is_empty()) else {
             // Unknown is not gone.
             Private { inventory: id, free: Vec::new(), ..Private::of(operation) }.keep(operation);
             return Ok(Some(prior));
@@ -149,7 +150,13 @@ impl Resource for InstancePools {
             let pools = inventory.list::<PoolRecord>().await.map_err(failed)?;
             operation.warn([too_few(&what, &uid, &stored.body, &all, &pools)]);
         }
-        Private { inventory: id, free, ..Private::of(operation) }.keep(operation);
+        let private = Private::of(operation);
+        let is_unshown = |machine: &&Machine| {
+            members.len() > stored.body.replicas as usize
+                && (!shown.contains(&machine.uid) || private.unshown.contains(&machine.name))
+        };
+        let unshown = members.iter().filter(is_unshown).map(|machine| machine.name.clone()).collect();
+        Private { inventory: id, free, unshown, ..private }.keep(operation);
         Ok(Some(prior.shown(uid.as_str(), &stored.body, &members)))
     }
 
@@ -189,6 +196,8 @@ impl Resource for InstancePools {
         half_made(clients, &what, &uid, deadline, operation).await?;
         let names = claims::claimed(&uid, &all);
         release(clients, &what, &uid, &all, &names, deadline, operation).await?;
+        // A pool outlives the clusters and payloads of its machines.
+        Lease::sweep(&clients.inventory).await.map_err(failed)?;
         bury::<PoolRecord>(&clients.inventory, &what, &uid).await
     }
 
@@ -308,6 +317,7 @@ async fn said_again(
         .change::<PoolRecord>(&stored.uid, |record| {
             record.replicas = wanted.replicas;
             record.owner.clone_from(&wanted.owner);
+            record.annotations.clone_from(&wanted.annotations);
             record.selector.clone_from(&wanted.selector);
             record.instances.clone_from(&wanted.instances);
             record.require_discovered = wanted.require_discovered;
@@ -333,7 +343,7 @@ async fn settle(
     let all = claims::machines(inventory).await.map_err(failed)?;
     let names: Vec<Label> =
         claims::members(&stored.uid, &all).into_iter().map(|machine| machine.name).collect();
-    let going = surplus(&names, stored.body.replicas);
+    let going = surplus(&names, &Private::of(operation).unshown, stored.body.replicas);
     release(clients, what, &stored.uid, &all, &going, deadline, operation).await?;
     let limit = deadline.saturating_duration_since(Instant::now());
     let filling =
@@ -362,7 +372,7 @@ async fn settle(
         .await
         .map_err(failed)?;
     let id = inventory.id().await.map_err(failed)?;
-    Private { inventory: id, free: Vec::new(), ..Private::of(operation) }.keep(operation);
+    Private { inventory: id, ..Private::default() }.keep(operation);
     Ok((changed.unwrap_or(stored), members))
 }
 

@@ -34,6 +34,7 @@ const RETAIN: &str = "retain";
 pub struct Pool {
     pub(super) name: Attr<String>,
     pub(super) owner: Attr<String>,
+    pub(super) annotations: Attr<Map<String>>,
     pub(super) instances: Attr<Map<Reference>>,
     pub(super) selector: Attr<SelectorModel>,
     pub(super) replicas: Attr<i64>,
@@ -67,6 +68,14 @@ impl Model for Pool {
                  made.",
             ),
             &mut self.owner,
+        );
+        v.attribute(
+            optional(
+                "annotations",
+                "Notes of your own, such as what the machines are for. `kontinuum_instances` shows them with each machine that \
+                 the pool claims.",
+            ),
+            &mut self.annotations,
         );
         v.attribute(
             optional(
@@ -255,6 +264,7 @@ impl Pool {
                 .at(Path::new("owner")),
             );
         }
+        let annotations = self.annotations.known().into_iter().flatten();
         let instances = self.parse_instances(&mut wrong);
         let selector = self.selector.known().and_then(|selector| selector.parse(&mut wrong));
         let data = self.parse_data(&mut wrong);
@@ -264,6 +274,9 @@ impl Pool {
                 name,
                 record: PoolRecord {
                     owner: self.owner.known().cloned(),
+                    annotations: annotations
+                        .filter_map(|(key, text)| Some((key.clone(), text.known()?.clone())))
+                        .collect(),
                     instances,
                     selector,
                     require_discovered: self.require_discovered.known().copied().unwrap_or(true),
@@ -277,7 +290,7 @@ impl Pool {
         }
     }
 
-    fn parse_data(&self, wrong: &mut Diagnostics) -> DataPolicy {
+    pub(super) fn parse_data(&self, wrong: &mut Diagnostics) -> DataPolicy {
         let policy = self.deletion_policy.known().map_or(RESET, String::as_str);
         let wipe_user_volumes = self.wipe_user_volumes.known().copied().unwrap_or(false);
         if ![RESET, RETAIN].contains(&policy) {
@@ -378,6 +391,11 @@ impl Pool {
         let pool = Self {
             name: name.into(),
             owner: record.owner.clone().into(),
+            annotations: if record.annotations.is_empty() {
+                Attr::Null
+            } else {
+                record.annotations.clone().into_iter().collect()
+            },
             instances: record.instances.as_ref().map_or(Attr::Null, |listed| {
                 listed
                     .iter()

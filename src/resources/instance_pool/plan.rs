@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::super::records::Private;
 use super::member::Member;
 use super::model::Pool;
 use crate::domain::claim::surplus;
@@ -27,8 +28,8 @@ pub(super) enum Planned {
     Open,
 }
 
-/// Judges a change. `free`: whether Read saw a machine that a short pool could claim.
-pub(super) fn members(prior: &Pool, planned: &Pool, free: bool) -> Planned {
+/// Judges a change, with what Read saw.
+pub(super) fn members(prior: &Pool, planned: &Pool, seen: &Private) -> Planned {
     let Some(current) = prior.members.known_items() else { return Planned::Open };
     let current: Vec<Member> = current.into_iter().cloned().collect();
     let Some(replicas) = planned.replicas.known().and_then(|count| u32::try_from(*count).ok()) else {
@@ -40,14 +41,14 @@ pub(super) fn members(prior: &Pool, planned: &Pool, free: bool) -> Planned {
     }
     let count = u32::try_from(current.len()).unwrap_or(u32::MAX);
     if replicas > count {
-        return if is_update || free { Planned::Open } else { Planned::Unchanged };
+        return if is_update || !seen.free.is_empty() { Planned::Open } else { Planned::Unchanged };
     }
     if replicas == count {
         return Planned::Unchanged;
     }
     let names: Vec<Label> =
         current.iter().filter_map(|member| Label::parse(member.name.known()?).ok()).collect();
-    let going = surplus(&names, replicas);
+    let going = surplus(&names, &seen.unshown, replicas);
     let stays = |member: &Member| {
         member.name.known().is_some_and(|name| !going.iter().any(|label| label.as_str() == name))
     };
@@ -59,6 +60,7 @@ pub(super) fn members(prior: &Pool, planned: &Pool, free: bool) -> Planned {
 fn is_update(prior: &Pool, planned: &Pool) -> bool {
     prior.name != planned.name
         || prior.owner != planned.owner
+        || prior.annotations != planned.annotations
         || prior.instances != planned.instances
         || prior.selector != planned.selector
         || prior.replicas != planned.replicas
@@ -164,19 +166,22 @@ mod tests {
     #[test]
     fn a_shrinking_pool_says_who_stays() {
         let (prior, planned) = (pool(3, &["a", "b", "c"]), pool(1, &["a", "b", "c"]));
-        assert_eq!(members(&prior, &planned, false), Planned::Shrunk(vec![member("a")]));
+        assert_eq!(members(&prior, &planned, &Private::default()), Planned::Shrunk(vec![member("a")]));
     }
 
     #[test]
     fn a_growing_pool_is_open() {
-        assert_eq!(members(&pool(1, &["a"]), &pool(3, &["a"]), false), Planned::Open);
+        assert_eq!(members(&pool(1, &["a"]), &pool(3, &["a"]), &Private::default()), Planned::Open);
     }
 
     #[test]
     fn a_short_pool_plans_an_update_only_when_there_is_a_free_machine() {
         let short = pool(3, &["a"]);
-        assert_eq!(members(&short, &short, false), Planned::Unchanged);
-        assert_eq!(members(&short, &short, true), Planned::Open);
+        assert_eq!(members(&short, &short, &Private::default()), Planned::Unchanged);
+        assert_eq!(
+            members(&short, &short, &Private { free: vec!["b".to_owned()], ..Private::default() }),
+            Planned::Open
+        );
     }
 
     #[test]
@@ -189,7 +194,7 @@ mod tests {
             Pool { require_capacity: true.into(), ..short.clone() },
             Pool { deletion_policy: "retain".into(), ..short.clone() },
         ] {
-            assert_eq!(members(&short, &edited, false), Planned::Open, "{edited:?}");
+            assert_eq!(members(&short, &edited, &Private::default()), Planned::Open, "{edited:?}");
         }
     }
 
@@ -197,8 +202,12 @@ mod tests {
     fn a_machine_that_is_no_longer_listed_is_an_update_once() {
         let before = pool(2, &["a", "b"]);
         let dropped = Pool { instances: pool(2, &["a", "c"]).instances, ..before.clone() };
-        assert_eq!(members(&before, &dropped, false), Planned::Open, "its resource may go, too");
-        assert_eq!(members(&dropped, &dropped, false), Planned::Unchanged, "it is still there");
+        assert_eq!(
+            members(&before, &dropped, &Private::default()),
+            Planned::Open,
+            "its resource may go, too"
+        );
+        assert_eq!(members(&dropped, &dropped, &Private::default()), Planned::Unchanged, "it is still there");
     }
 
     #[test]
@@ -210,6 +219,6 @@ mod tests {
                 *entry = Reference { name: "a".into(), uid: Attr::Unknown, ..Reference::default() }.into();
             }
         }
-        assert_eq!(members(&prior, &planned, false), Planned::Open);
+        assert_eq!(members(&prior, &planned, &Private::default()), Planned::Open);
     }
 }

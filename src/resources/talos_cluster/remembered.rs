@@ -28,7 +28,7 @@ use crate::clients::talos::{Admin, Credentials};
 use crate::domain::cluster::spec::Role;
 use crate::domain::machine::Disk;
 use crate::domain::machine_configuration::{Contract, Secret};
-use crate::domain::membership::{Departure, departure};
+use crate::domain::membership::{Departure, departure, goes_with};
 use crate::domain::names::{Endpoint, Uid};
 use crate::domain::record::{ClusterRecord, EtcdRecord, InstanceRecord, MemberRecord, Work};
 use crate::plugin::{Attr, Diagnostics, Operation};
@@ -59,9 +59,14 @@ pub(super) async fn again(
     };
     let members: Vec<Uid> = body.members.keys().cloned().collect();
     let stored = rebuild(inventory, what, parsed.name.as_str(), uid, body, operation).await?;
-    if stored.is_some() {
+    let failed = |error| inventory_failed(what, &error);
+    if let Some(stored) = &stored {
         for member in members {
-            configured_by(inventory, &member, uid).await.map_err(|error| inventory_failed(what, &error))?;
+            // A pool that claims it in an older inventory would reset it when it gives it up once more.
+            let found = inventory.find_by_uid::<InstanceRecord>(&member).await.map_err(failed)?;
+            if found.is_none_or(|found| goes_with((uid, &stored.body), (&member, &found.body))) {
+                configured_by(inventory, &member, uid).await.map_err(failed)?;
+            }
         }
     }
     Ok(stored)

@@ -135,7 +135,7 @@ pub(super) async fn apply(
     let Some(uid) = there(inventory, &park, (state, &name), spec.clone()).await? else { return Ok(()) };
     let all = machines(inventory).await.map_err(|error| error.to_string())?;
     let own: Vec<Label> = members(&uid, &all).into_iter().map(|machine| machine.name).collect();
-    let going = surplus(&own, replicas);
+    let going = surplus(&own, &[], replicas);
     release(&clients, &name, &uid, &all, &going, tokio::time::Instant::now() + LIMIT, &operation(&clients))
         .await
         .map_err(|errors| said(&errors))?;
