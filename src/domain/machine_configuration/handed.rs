@@ -62,24 +62,34 @@ pub fn complete(payload: &[u8], hostname: &str, provider_id: &str) -> Result<Han
         .map(|document| document.root.into_value())
         .filter(|document| !document.is_null())
         .collect();
-    let named = documents
-        .iter_mut()
-        .find(|document| document.field("kind").and_then(Value::as_str) == Some("HostnameConfig"));
+    let named = of_kind(&mut documents, "HostnameConfig");
     let is_named = named.is_some();
     if let Some(document) = named {
         // Without this, Talos makes a name of its own.
         set(document, &["auto"], "off");
         set(document, &["hostname"], hostname);
     }
+    // From Talos 1.14 on, which refuses `machine.kubelet` beside it.
+    let kubelet = of_kind(&mut documents, "KubeletConfig");
+    let has_its_id = kubelet.is_some();
+    if let Some(document) = kubelet {
+        set(document, &["config", "providerID"], provider_id);
+    }
     let main = documents.iter_mut().find(|document| document.field("machine").is_some());
     let main = main.ok_or(HandedError::NoMachine)?;
     if !is_named {
         set(main, &["machine", "network", "hostname"], hostname);
     }
-    set(main, &["machine", "kubelet", "extraArgs", "provider-id"], provider_id);
+    if !has_its_id {
+        set(main, &["machine", "kubelet", "extraArgs", "provider-id"], provider_id);
+    }
     let certificate = pem(main, "crt");
     let key = pem(main, "key").map(Secret::new);
     Ok(Handed { configuration: Secret::new(emit_v4_documents(&documents)), certificate, key })
+}
+
+fn of_kind<'a>(documents: &'a mut [Value], kind: &str) -> Option<&'a mut Value> {
+    documents.iter_mut().find(|document| document.field("kind").and_then(Value::as_str) == Some(kind))
 }
 
 fn text(payload: &[u8]) -> Result<Zeroizing<String>, HandedError> {
@@ -150,6 +160,17 @@ mod tests {
             assert_eq!(text.matches("node-1").count(), 1, "{contract}");
             assert!(!text.contains("made-up"), "{contract}");
         }
+    }
+
+    #[test]
+    fn a_kubelet_with_a_document_of_its_own_gets_its_provider_id_there_alone() {
+        let text = "machine: {type: worker}\n---\nkind: KubeletConfig\nconfig: {}\n";
+        let handed = complete(text.as_bytes(), "node-1", PROVIDER_ID).unwrap();
+        let text = handed.configuration.expose();
+        assert!(
+            text.ends_with("config:\n    providerID: kontinuum://1\n") && !text.contains("kubelet:"),
+            "{text}"
+        );
     }
 
     #[test]

@@ -156,7 +156,8 @@ pub(super) async fn reset(
         Ok(machine) => leave::reset(&machine, false, data).await.is_ok(),
         Err(_) => false,
     };
-    let until = if told { deadline } else { silent };
+    // One that was never seen at work may still be installing itself, for minutes. Its cluster's key is given up with it.
+    let until = if told || !bootstrap.seen { deadline } else { silent };
     let seen = seen_clean(record, &credentials, data, until, stop).await;
     seen.ok_or_else(|| "it did not come back to maintenance mode in time".to_owned())
 }
