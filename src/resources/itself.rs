@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::report::chain;
-use crate::clients::talos::{Admin, Credentials, Error, Failures, Fingerprint, Maintenance};
+use crate::clients::talos::{Admin, Credentials, Error, Failures, Fault, Fingerprint, Maintenance};
 use crate::domain::machine::{Facts, Identity, Likeness, likeness};
 use crate::domain::names::Address;
 use crate::domain::record::InstanceRecord;
@@ -24,6 +24,14 @@ pub(super) enum Missed {
     },
     /// Who answers does not say which machine it is.
     Untold(String),
+}
+
+impl Missed {
+    /// Whether who answers has another certificate than the pinned one: waiting does not help.
+    pub(super) fn is_against_pin(&self) -> bool {
+        let Self::Refused(failures) = self else { return false };
+        failures.foremost().is_some_and(|error| matches!(error.fault(), Fault::WrongFingerprint { .. }))
+    }
 }
 
 /// A clause of its own.

@@ -136,3 +136,38 @@ fn news(event: WatchEvent<Value>) -> News {
         WatchEvent::Error(_) => News::Lost,
     }
 }
+
+#[cfg(test)]
+#[expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// What a watch since version 1 makes of one event and the end of its stream.
+    async fn after(event: &Value) -> (bool, Option<String>) {
+        let event = serde_json::from_str(&event.to_string()).unwrap();
+        let mut watch = Watch::new(None, None, Some("1".to_owned()));
+        watch.events = Some(Box::pin(futures::stream::iter([Ok(event)])));
+        (watch.changed().await, watch.version)
+    }
+
+    #[tokio::test]
+    async fn a_bookmark_wakes_nobody_and_is_where_the_next_watch_begins() {
+        let object = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "resourceVersion": "7" } });
+        assert_eq!(
+            after(&json!({ "type": "BOOKMARK", "object": object })).await,
+            (false, Some("7".to_owned()))
+        );
+        assert_eq!(
+            after(&json!({ "type": "MODIFIED", "object": object })).await,
+            (true, Some("7".to_owned()))
+        );
+    }
+
+    #[tokio::test]
+    async fn after_a_version_that_is_no_longer_kept_anything_may_have_changed() {
+        let status = json!({ "status": "Failure", "reason": "Expired", "code": 410 });
+        assert_eq!(after(&json!({ "type": "ERROR", "object": status })).await, (true, None));
+    }
+}

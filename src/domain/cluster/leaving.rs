@@ -13,7 +13,7 @@ pub struct Remaining {
     pub wanted: usize,
     /// How many other members vote in etcd.
     pub voters: usize,
-    /// How many of these answer and see a leader.
+    /// How many of these see a leader and have no alarm.
     pub healthy: usize,
 }
 
@@ -71,7 +71,7 @@ impl Refusal {
                  pool's `replicas` first and take machines out in a later apply."
             }
             Self::NoMajority(_) => {
-                "Bring the silent ones back first, or let those go that are dead (see `talosctl etcd members`)."
+                "Bring the silent ones back first, or let those go that are dead (see `talosctl etcd status`)."
             }
         }
     }
@@ -88,7 +88,7 @@ impl fmt::Display for Refusal {
             }
             Self::NoMajority(Remaining { voters, healthy, .. }) => write!(
                 f,
-                "etcd would lose its majority, since {healthy} of {voters} other members answer and see a leader, and {} \
+                "etcd would lose its majority, since {healthy} of {voters} other members see a leader and have no alarm, and {} \
                  must",
                 voters / 2 + 1
             ),

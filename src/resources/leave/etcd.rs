@@ -134,13 +134,13 @@ impl Leaving<'_> {
         }
     }
 
-    /// Whether a voter sees a leader. It may be a machine that the record doesn't have: one that was let go as it is.
+    /// Whether a voter can be counted on. It may be a machine that the record doesn't have: one that was let go as it is.
     async fn is_healthy(&self, voter: &EtcdMember) -> bool {
         for other in &self.others {
             if let Ok(status) = other.etcd_status().await
-                && let Some(sees_a_leader) = told(voter, &status)
+                && let Some(is_healthy) = told(voter, &status)
             {
-                return sees_a_leader;
+                return is_healthy;
             }
         }
         let candidates: Vec<Address> = voter.peer_urls.iter().filter_map(|url| host(url)).collect();
@@ -160,6 +160,8 @@ impl Leaving<'_> {
         let what = self.what;
         let mut last = "no other control plane answers".to_owned();
         let mut looks = tokio::time::interval(LOOK);
+        // However late it is, the machine was told to go: that is followed by a look.
+        let deadline = deadline.max(Instant::now() + DIAL);
         while Instant::now() < deadline {
             tokio::select! {
                 () = stop.cancelled() => return Err(stopped(what).into()),
@@ -187,9 +189,12 @@ impl Leaving<'_> {
     }
 }
 
-/// Whether a voter sees a leader, by its own status; `None` where that is another one's, which took its address.
+/// Whether a voter sees a leader and has no alarm, by its own status; `None` where that is another one's, which took its address.
 fn told(voter: &EtcdMember, status: &EtcdStatus) -> Option<bool> {
-    (status.member_id == voter.id).then_some(status.leader.is_some())
+    // Every member tells the alarms of all, as in `memberID:1 alarm:NOSPACE` (etcd 3.6). One that is corrupt has to be let go.
+    let own = format!("memberID:{}", voter.id);
+    let has_alarm = status.errors.iter().any(|error| error.split_whitespace().any(|word| word == own));
+    (status.member_id == voter.id).then_some(status.leader.is_some() && !has_alarm)
 }
 
 async fn listed(others: &[Admin]) -> Option<Vec<EtcdMember>> {
@@ -222,6 +227,20 @@ mod tests {
             told(&voter, &status)
         };
         assert_eq!((of(2, Some(2)), of(1, Some(2)), of(1, None)), (None, Some(true), Some(false)));
+    }
+
+    #[test]
+    fn a_voter_is_not_healthy_with_an_alarm_of_its_own() {
+        let voter = EtcdMember { id: 1, hostname: String::new(), peer_urls: Vec::new(), is_learner: false };
+        let with = |alarm: &str| {
+            let errors = vec![alarm.to_owned()];
+            told(
+                &voter,
+                &EtcdStatus { member_id: 1, leader: Some(1), is_learner: false, data_bytes: 0, errors },
+            )
+        };
+        assert_eq!(with("memberID:1 alarm:NOSPACE "), Some(false));
+        assert_eq!(with("memberID:12 alarm:CORRUPT "), Some(true));
     }
 
     #[test]

@@ -80,16 +80,18 @@ impl ClusterWorld<'_> {
     /// Sends a machine in maintenance mode its configuration, after a look that it is the one that was discovered.
     pub(super) async fn configure(&mut self, uid: &Uid) -> Result<(), ActError> {
         let mut machine = self.known(uid)?;
-        let returned = matches!(machine.record.work, Work::Configured { .. });
+        let is_first_try = self.member(&machine).tries == 0;
         let name = machine.member.name.clone();
         let name = name.as_str();
-        // A fingerprint lasts one boot: a machine that came back from an installation has another.
-        let expected = itself::pinned(&machine.record).filter(|_| !returned);
+        // A fingerprint lasts one boot: a machine that came back from an installation of this operation has another. Whoever
+        // turns up in maintenance mode at any other time may be somebody else, and would get the cluster's keys.
+        let expected = itself::pinned(&machine.record).filter(|_| is_first_try);
         let met = itself::waiting(&machine.record, expected, DIAL).await;
-        let (connection, facts) =
-            met.map_err(|missed| failed(format!("configure machine {name:?}: {missed}"), false))?;
+        let (connection, facts) = met.map_err(|missed| {
+            failed(format!("configure machine {name:?}: {missed}"), missed.is_against_pin())
+        })?;
         // What an installation of this operation left half done is no reason against the next one.
-        if self.member(&machine).tries == 0 {
+        if is_first_try {
             // Since they were looked at a disk may have been exchanged; and what somebody put on one is nobody's to erase.
             disk::resolve(machine.record.install_disk.as_ref(), &facts.disks)
                 .map_err(|error| failed(format!("configure machine {name:?}: {error}"), true))?;

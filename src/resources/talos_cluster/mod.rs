@@ -351,7 +351,8 @@ async fn note_drift(
             "an update of a cluster was cut off",
             format!(
                 "{what}: the state does not show what its last update came to. It was killed, or is at work still. The next apply \
-                 puts everything right, also where the configuration is again what it was before."
+                 puts everything right, also where the configuration is again what it was before. If another state has the same \
+                 cluster, take it out of one of them (tofu state rm)."
             ),
         )]);
         mendable.push("its last update was cut off".to_owned());

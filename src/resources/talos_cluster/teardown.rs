@@ -223,7 +223,9 @@ async fn take_down(
         return Ok(());
     }
     let access = access_of(what, &record)?;
-    for group in [workers, control_planes] {
+    // One worker that never comes back must not cost the control planes their time.
+    let half = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
+    for (group, deadline) in [(workers, half), (control_planes, deadline)] {
         reset_all(inventory, what, &record.name, group, &access.talos, deadline, operation).await?;
     }
     Ok(())
@@ -353,6 +355,32 @@ mod tests {
         cluster(clients, "it", &lab, |_| true, deadline, &operation).await.unwrap();
         assert!(inventory.is_buried(&lab).await.unwrap(), "its record goes with it");
     }
+
+    #[tokio::test]
+    async fn a_control_plane_that_is_retained_outlives_its_clusters_record() {
+        let folder = tempfile::tempdir().unwrap();
+        let inventory = testing::inventory(&folder);
+        let operation = testing::operation(&inventory);
+        let [lab, pool, uid] = ["lab", "p", "a"].map(Uid::new);
+        let data = DataPolicy { retain: true, ..DataPolicy::default() };
+        inventory.create("p", &pool, PoolRecord { data, ..PoolRecord::new(1) }).await.unwrap();
+        let mut record = ClusterRecord::new(pool.clone());
+        record.members.insert(uid.clone(), MemberRecord::new(Label::parse("a").unwrap(), true));
+        inventory.create("lab", &lab, record).await.unwrap();
+        let (claim, work) =
+            (Some(Claim { pool, pending: false }), Work::Configured { cluster: lab.clone(), installs: 1 });
+        inventory
+            .create("a", &uid, InstanceRecord { claim, work, ..InstanceRecord::new(Vec::new()) })
+            .await
+            .unwrap();
+
+        let deadline = Instant::now() + Duration::from_secs(60);
+        cluster(operation.data().unwrap(), "it", &lab, |_| true, deadline, &operation).await.unwrap();
+        let work = inventory.find_by_uid::<InstanceRecord>(&uid).await.unwrap().unwrap().body.work;
+        assert!(matches!(work, Work::Fenced { retained: true, .. }), "{work:?}");
+        assert!(inventory.is_buried(&lab).await.unwrap());
+    }
+
     /// Keys by which nobody is reached.
     fn access() -> Access {
         let key = rcgen::KeyPair::generate().unwrap();
