@@ -48,6 +48,8 @@ pub(crate) struct Rig {
     shown: RefCell<Vec<Shown>>,
     /// What those showed that were started and had ended, by a signal or not.
     started: Kept,
+    /// The secrets of what was destroyed.
+    earlier: RefCell<Secrets>,
 }
 
 struct Shown {
@@ -71,6 +73,7 @@ impl Rig {
             environment: BTreeMap::new(),
             shown: RefCell::default(),
             started: Kept::default(),
+            earlier: RefCell::default(),
         };
         rig.use_provider()?;
         Ok(rig)
@@ -157,6 +160,7 @@ impl Rig {
 
     /// Destroys all that the state holds, or a part of it.
     pub(crate) fn destroy(&self, arguments: &[&str]) -> Result<Ended, Failed> {
+        self.earlier.replace(self.secrets()?);
         self.command(LONG, &[&["destroy", "-input=false", "-no-color", "-auto-approve"], arguments].concat())
     }
 
@@ -260,9 +264,9 @@ impl Rig {
         search("simulator's event file", &events.map(|event| format!("{event}\n")).collect::<String>())
     }
 
-    /// Every secret that a state or an inventory of this run holds.
+    /// Every secret that a state or an inventory of this run holds, or held before something was destroyed.
     pub(crate) fn secrets(&self) -> Result<Secrets, Failed> {
-        Secrets::below(self.folder.path())
+        self.earlier.borrow().and_below(self.folder.path())
     }
 
     fn run(&self, limit: Duration, arguments: &[&str]) -> Result<Ended, Failed> {

@@ -7,25 +7,37 @@
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use libtest_mimic::Failed;
 use regex::Regex;
 
-/// How the base64 of every PEM block begins.
-const PEM: &str = "LS0tLS1CRUdJTi";
+type Pattern = LazyLock<Result<Regex, regex::Error>>;
+
+/// The base64 of a PEM block.
+static ENCODED: Pattern = LazyLock::new(|| Regex::new("LS0tLS1CRUdJTi[A-Za-z0-9+/]+"));
+static KEY: Pattern =
+    LazyLock::new(|| Regex::new(r"-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----(?:\s|\\n)+([A-Za-z0-9+/=]+)"));
+static BOOTSTRAP_TOKEN: Pattern = LazyLock::new(|| Regex::new(r"(?-u)\b[a-z0-9]{6}\.[a-z0-9]{16}\b"));
+static FIELD: Pattern = LazyLock::new(|| {
+    Regex::new(
+        r#"(?i)"?(?:secret|token|bootstraptoken|secretboxencryptionsecret|aescbcencryptionsecret|client-key-data|password)"?\s*:\s*"?([A-Za-z0-9+/=._-]+)"#,
+    )
+});
+
 /// Values shorter than this are found in every text.
 const SHORTEST: usize = 12;
 
 /// Texts that must not be shown.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Secrets(BTreeSet<String>);
 
 impl Secrets {
-    /// Every secret that a state or an inventory below a folder holds.
-    pub(crate) fn below(folder: &Path) -> Result<Self, Failed> {
-        let mut secrets = Self::default();
+    /// These, and every secret that a state or an inventory below a folder holds.
+    pub(crate) fn and_below(&self, folder: &Path) -> Result<Self, Failed> {
+        let mut secrets = self.clone();
         for file in holders(folder)? {
             match std::fs::read(file) {
                 Ok(content) => secrets.collect(&String::from_utf8_lossy(&content))?,
@@ -43,12 +55,8 @@ impl Secrets {
         let text = text.replace("\\n", "\n").replace("\\\"", "\"");
         self.0.extend(encoded_keys(&text)?);
         self.0.extend(key_bodies(&text)?);
-        let bootstrap_token = Regex::new(r"\b[a-z0-9]{6}\.[a-z0-9]{16}\b")?;
-        self.0.extend(bootstrap_token.find_iter(&text).map(|found| found.as_str().to_owned()));
-        let field = Regex::new(
-            r#"(?i)"?(?:secret|token|bootstraptoken|secretboxencryptionsecret|aescbcencryptionsecret|client-key-data|password)"?\s*:\s*"?([A-Za-z0-9+/=._-]+)"#,
-        )?;
-        self.0.extend(field.captures_iter(&text).map(|found| found[1].to_owned()));
+        self.0.extend(BOOTSTRAP_TOKEN.as_ref()?.find_iter(&text).map(|found| found.as_str().to_owned()));
+        self.0.extend(FIELD.as_ref()?.captures_iter(&text).map(|found| found[1].to_owned()));
         self.0.retain(|secret| secret.len() >= SHORTEST);
         Ok(())
     }
@@ -93,13 +101,13 @@ fn holders(folder: &Path) -> Result<Vec<PathBuf>, Failed> {
 
 /// Base64 of PEM private keys, as it stands in kubeconfigs and machine configurations.
 fn encoded_keys(text: &str) -> Result<Vec<String>, Failed> {
-    let encoded = Regex::new(&format!("{PEM}[A-Za-z0-9+/]+"))?;
     let is_key = |candidate: &str| {
         // A text may be cut anywhere: whole groups of four decode.
         let whole = &candidate[..candidate.len() / 4 * 4];
         STANDARD_NO_PAD.decode(whole).is_ok_and(|pem| contains(&pem, b"PRIVATE KEY"))
     };
-    Ok(encoded
+    Ok(ENCODED
+        .as_ref()?
         .find_iter(text)
         .map(|found| found.as_str())
         .filter(|found| is_key(found))
@@ -109,8 +117,7 @@ fn encoded_keys(text: &str) -> Result<Vec<String>, Failed> {
 
 /// The first line of the body of each PEM private key.
 fn key_bodies(text: &str) -> Result<Vec<String>, Failed> {
-    let key = Regex::new(r"-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----(?:\s|\\n)+([A-Za-z0-9+/=]+)")?;
-    Ok(key.captures_iter(text).map(|found| found[1].to_owned()).collect())
+    Ok(KEY.as_ref()?.captures_iter(text).map(|found| found[1].to_owned()).collect())
 }
 
 fn contains(bytes: &[u8], part: &[u8]) -> bool {

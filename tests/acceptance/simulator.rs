@@ -74,6 +74,11 @@ impl Simulator {
         self.output.locked().events.clone()
     }
 
+    /// How many there were so far.
+    pub(crate) fn event_count(&self) -> usize {
+        self.output.locked().events.len()
+    }
+
     /// Waits for the first event, of the past ones too, that is meant.
     pub(crate) fn event(&self, limit: Duration, meant: impl Fn(&Value) -> bool) -> Result<Value, Failed> {
         self.wait(limit, |lines| lines.events.iter().find(|event| meant(event)).cloned())
@@ -91,9 +96,9 @@ impl Simulator {
             .map_err(|why| format!("the event that was expected did not come: {why}").into())
     }
 
-    /// Whether an event after these many is meant.
-    pub(crate) fn has_event_after(&self, so_far: usize, meant: impl Fn(&Value) -> bool) -> bool {
-        self.output.locked().events.iter().skip(so_far).any(meant)
+    /// What is picked from the events after these many.
+    pub(crate) fn picked_after<T>(&self, so_far: usize, pick: impl Fn(&Value) -> Option<T>) -> Vec<T> {
+        self.output.locked().events.iter().skip(so_far).filter_map(pick).collect()
     }
 
     /// Runs one of the simulator's subcommands (`fault`, `status`, `power`) on this one and gives what it printed.

@@ -272,6 +272,7 @@ fn drifted(rig: &Rig) -> Result<(), Failed> {
     occupied(rig)?;
     assert_eq!(configured(rig, so_far)?, [""; 0], "it was found before any machine was touched");
     with_another_disk(rig)?;
+    pinned(rig)?;
     rig.apply(&[])?.expect_code(0)?;
     // Its own resource shows the disk that it has now.
     rig.apply(&["-refresh-only"])?.expect_code(0)?;
@@ -323,6 +324,18 @@ fn with_another_disk(rig: &Rig) -> Result<(), Failed> {
     let change = format!("UPDATE record SET body = {serial} WHERE kind = 'Instance' AND name = 'w-2'");
     assert_eq!(rusqlite::Connection::open(rig.inventory())?.execute(&change, [])?, 1);
     Ok(())
+}
+
+/// Who turns up in maintenance mode at a member's address may be anybody: a pin counts then, too.
+fn pinned(rig: &Rig) -> Result<(), Failed> {
+    let module = std::fs::read_to_string(rig.folder().join("module/main.tf"))?;
+    let pin = format!("certificate_fingerprint = \"{}=\"\n  interfaces =", "A".repeat(43));
+    rig.module_without_provider(&module.replacen("interfaces =", &pin, 1))?;
+    let so_far = rig.simulator()?.event_count();
+    let said = rig.apply(&[])?.said();
+    assert!(said.contains("compare it with the console's"), "{said}");
+    assert!(!configured(rig, so_far)?.iter().any(|machine| machine == "w-2"));
+    rig.module_without_provider(&module)
 }
 
 fn exchanged(rig: &Rig) -> Result<(), Failed> {

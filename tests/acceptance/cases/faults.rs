@@ -111,7 +111,7 @@ pub(super) fn providers(client: u32) -> Result<Vec<u32>, Failed> {
 /// Waits until a process that is not ours has ended.
 pub(super) fn ended(rig: &Rig, id: u32) -> Result<(), Failed> {
     let mut tail = tokio::process::Command::new("tail");
-    tail.args(["-f", "/dev/null", "--pid", &id.to_string()]);
+    tail.args(["-f", "/dev/null", "--sleep-interval=0.05", "--pid", &id.to_string()]);
     rig.wait(async { Running::start(tail)?.end(SOON).await?.expect_code(0) })?;
     Ok(())
 }

@@ -19,10 +19,24 @@ pub(crate) fn cases() -> Vec<Trial> {
     cases_of(&[("a_running_cluster_outlives_a_lost_inventory_an_older_one_and_a_move_to_a_namespace", all)])
 }
 
+/// Who has w-2 on the first day.
+const SPARE: &str = r#"
+resource "kontinuum_instance_pool" "spare" {
+  name      = "spare"
+  instances = { for name, node in kontinuum_instance.node : name => node if name == "w-2" }
+  replicas  = 1
+}
+"#;
+
 fn all(rig: &mut Rig) -> Result<(), Failed> {
     let all = Cluster::bare(1, 2);
     all.simulate(rig)?;
+    rig.module(&format!("{}{SPARE}", all.module(rig)))?;
+    rig.apply(&["-target=kontinuum_instance_pool.spare"])?.expect_code(0)?;
+    copy(&rig.folder().join("inventory"), &rig.folder().join("first-day"))?;
+    rig.destroy(&["-target=kontinuum_instance_pool.spare"])?.expect_code(0)?;
     part("a lost inventory and an older one cost nothing", || lost(rig, &all))?;
+    part("another pool's claim in an older inventory costs no machine", || claimed_before(rig, &all))?;
     part("it moves from the file to a namespace", || moved(rig, &all))
 }
 
@@ -68,6 +82,25 @@ fn lost(rig: &Rig, all: &Cluster) -> Result<(), Failed> {
     goes_on(rig, all, 20, &["cp-1", "w-1", "w-2"])
 }
 
+fn claimed_before(rig: &Rig, all: &Cluster) -> Result<(), Failed> {
+    let folder = rig.folder().join("inventory");
+    std::fs::remove_dir_all(&folder)?;
+    copy(&rig.folder().join("first-day"), &folder)?;
+    let changed = sysctl(all, 30);
+    let said = changed.apply(rig)?.said();
+    assert!(said.contains("w-2 runs, and the inventory has an older claim on it"), "{said}");
+
+    // As the warning says.
+    rig.module(&format!("{}{SPARE}", changed.module(rig)))?;
+    rig.command(LONG, &["import", "-input=false", "kontinuum_instance_pool.spare", "spare"])?
+        .expect_code(0)?;
+    rig.destroy(&["-target=kontinuum_instance_pool.spare"])?.expect_code(0)?;
+    sysctl(all, 20).apply(rig)?;
+    assert_eq!(rig.attributes(RESOURCE)?["members"].as_array().map(Vec::len), Some(3));
+    assert_eq!(requests(rig, "Reset")?, 0);
+    Ok(())
+}
+
 fn copy(from: &Path, to: &Path) -> Result<(), Failed> {
     std::fs::create_dir_all(to)?;
     for entry in std::fs::read_dir(from)? {
@@ -102,6 +135,10 @@ fn moved(rig: &mut Rig, all: &Cluster) -> Result<(), Failed> {
     // Nothing says either that the machines are to go after their cluster.
     rig.destroy(&[&format!("-target={RESOURCE}")])?.expect_code(0)?;
     assert_eq!(requests(rig, "Reset")?, 3, "a cluster that moved is destroyed whole");
+    let reset = rig.simulator()?.picked_after(so_far, |event| {
+        (event["method"] == "machine.MachineService/Reset").then(|| event["machine"].clone())
+    });
+    assert_eq!(reset[2], "cp-1", "workers go first");
     Ok(())
 }
 

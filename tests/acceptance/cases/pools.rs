@@ -15,6 +15,7 @@ pub(crate) fn cases() -> Vec<Trial> {
         ("a_pool_larger_than_its_machines_warns_and_takes_what_comes", short_pool),
         ("a_pool_that_requires_its_capacity_fails_without_it", required_capacity),
         ("a_pool_grows_and_shrinks_by_the_highest_names", size),
+        ("a_pool_whose_growth_is_given_up_keeps_the_machines_that_it_had", given_up),
         ("a_renamed_pool_keeps_its_claims", renamed),
         ("racing_pools_never_claim_a_machine_twice", race),
     ]));
@@ -74,6 +75,23 @@ fn condition(rig: &Rig, resource: &str) -> Result<Value, Failed> {
     found
         .map(|condition| condition["status"].clone())
         .ok_or_else(|| format!("no such condition in {pool}").into())
+}
+
+/// The machine that it got meanwhile has the lowest name.
+fn given_up(rig: &mut Rig) -> Result<(), Failed> {
+    let instances = machines(rig, 3, 1)?;
+    let apply = |arguments: &str, flags: &[&str]| {
+        rig.module(&format!("{instances}{}", pool("pool", &format!("name = \"pool\"\n{arguments}"))))?;
+        rig.apply(flags)
+    };
+    let workers = "replicas = 2\nselector = { match_labels = { role = \"worker\" } }";
+    apply(workers, &[])?.expect_code(0)?;
+    apply("replicas = 4\nrequire_capacity = true", &[])?.expect_code(1)?;
+    apply(workers, &["-refresh-only"])?.expect_code(0)?;
+    assert_eq!(members(rig, "pool")?, ["m-1", "m-2", "m-3"]);
+    apply(workers, &[])?.expect_code(0)?;
+    assert_eq!(members(rig, "pool")?, ["m-2", "m-3"]);
+    rig.is_settled()
 }
 
 fn two_pools(rig: &mut Rig) -> Result<(), Failed> {

@@ -18,7 +18,7 @@ pub(crate) enum Witness {
 }
 
 /// What a witness saw, in its own words.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug)]
 pub(crate) struct Seen {
     pub(crate) at: Timestamp,
     pub(crate) witness: Witness,
@@ -31,7 +31,15 @@ pub(crate) struct Act {
     pub(crate) witness: Witness,
     pub(crate) what: String,
     /// From 1 on.
-    pub(crate) number: u32,
+    pub(crate) number: usize,
+}
+
+impl Act {
+    /// Whether it comes in every run. Whether a condition gets another message alone hangs on the clock, and on which node CoreDNS
+    /// is to be evicted on the scheduler.
+    pub(crate) fn is_certain(&self) -> bool {
+        !(self.what.ends_with(": conditions") || self.what.contains("/pods/coredns-"))
+    }
 }
 
 impl fmt::Display for Act {
@@ -43,8 +51,8 @@ impl fmt::Display for Act {
 
 /// The acts of a run, in their order.
 pub(crate) fn numbered(mut seen: Vec<Seen>) -> Vec<Act> {
-    seen.sort();
-    let mut numbers: BTreeMap<String, u32> = BTreeMap::new();
+    seen.sort_by_key(|seen| seen.at);
+    let mut numbers: BTreeMap<String, usize> = BTreeMap::new();
     seen.into_iter()
         .map(|Seen { witness, what, .. }| {
             let number = numbers.entry(what.clone()).or_default();

@@ -35,15 +35,17 @@ struct Log {
 struct Kept {
     /// With the id under which the API server tells of a request again.
     seen: Vec<(String, Seen)>,
-    hold: Option<Hold>,
-    is_held: bool,
+    hold: Hold,
+    /// The acts that wait now.
+    held: Vec<Act>,
 }
 
+#[derive(Default)]
 struct Hold {
-    what: String,
-    /// Which one of that name since the beginning of the log.
-    number: usize,
-    /// Once it was carried out.
+    acts: Vec<Act>,
+    /// They are counted from there on.
+    since: usize,
+    /// Once they were carried out.
     reply: bool,
 }
 
@@ -97,23 +99,20 @@ impl Audit {
         self.log.kept().seen.iter().skip(since).map(|(_, seen)| seen.clone()).collect()
     }
 
-    /// Has the API server wait before it carries out an act, or before it answers it.
-    pub(crate) fn hold(&self, act: &Act, reply: bool) {
-        let mut kept = self.log.kept();
-        let so_far = kept.seen.iter().filter(|(_, seen)| seen.what == act.what).count();
-        kept.hold = Some(Hold { what: act.what.clone(), number: so_far + act.number as usize, reply });
-        kept.is_held = false;
+    /// Has the API server wait before it carries out any of these acts, or before it answers them.
+    pub(crate) fn hold(&self, acts: Vec<Act>, since: usize, reply: bool) {
+        self.log.kept().hold = Hold { acts, since, reply };
     }
 
-    /// Whether the API server waits.
-    pub(crate) fn is_held(&self) -> bool {
-        self.log.kept().is_held
+    /// The acts at which the API server waits: several, where they are sent at once.
+    pub(crate) fn held(&self) -> Vec<Act> {
+        self.log.kept().held.clone()
     }
 
     /// Lets the API server go on; with `dropped` it refuses what it did not carry out yet.
     pub(crate) fn let_go(&self, dropped: bool) {
         let mut kept = self.log.kept();
-        (kept.hold, kept.is_held) = (None, false);
+        (kept.hold, kept.held) = Default::default();
         drop(kept);
         self.log.let_go.send_modify(|(count, goes_on)| (*count, *goes_on) = (*count + 1, !dropped));
     }
@@ -141,13 +140,14 @@ impl Log {
             let at = text("/requestReceivedTimestamp").parse().unwrap_or_default();
             kept.seen.push((id.to_owned(), Seen { at, witness: Witness::Kubernetes, what }));
         }
-        let Some(position) = kept.seen.iter().position(|(known, _)| known == id) else { return false };
-        let what = &kept.seen[position].1.what;
-        let number = kept.seen[..=position].iter().filter(|(_, seen)| seen.what == *what).count();
-        let is_meant = |hold: &Hold| hold.what == *what && hold.number == number && hold.reply == completed;
-        let held = kept.hold.as_ref().is_some_and(is_meant);
-        kept.is_held |= held;
-        held
+        let Some(position) = kept.seen.iter().rposition(|(known, _)| known == id) else { return false };
+        let what = kept.seen[position].1.what.clone();
+        let counted = kept.seen[..=position].iter().skip(kept.hold.since);
+        let number = counted.filter(|(_, seen)| seen.what == what).count();
+        let act = Act { witness: Witness::Kubernetes, what, number };
+        let is_held = kept.hold.reply == completed && kept.hold.acts.contains(&act);
+        kept.held.extend(is_held.then_some(act));
+        is_held
     }
 }
 

@@ -13,7 +13,7 @@ use super::audit::Audit;
 use super::inventory::Revisions;
 use super::operations::{Course, IMPORT, Operation, State, host};
 use super::states::States;
-use super::world::{World, difference, etcd_clusters, objects, orphans, remembered};
+use super::world::{World, difference, etcd_clusters, kubectl, objects, orphans, remembered};
 use crate::process::Ended;
 use crate::rig::{LONG, QUICK, Rig};
 
@@ -43,14 +43,14 @@ const QUESTIONS: [&str; 18] = [
 const TIDY: Duration = Duration::from_secs(60);
 
 /// The pause between two looks at what comes about by itself.
-pub(crate) const LOOK: Duration = Duration::from_millis(10);
+pub(crate) const LOOK: Duration = Duration::from_millis(15);
 
 /// Where the witnesses' logs stood.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Position {
     pub(crate) revisions: i64,
     pub(crate) events: usize,
-    audit: usize,
+    pub(crate) audit: usize,
 }
 
 /// A rig on which operations follow one another.
@@ -96,10 +96,10 @@ impl<'a> Bench<'a> {
 
     /// Does an operation undisturbed.
     pub(crate) fn pass(&mut self, operation: Operation) -> Result<(), Failed> {
-        let position = self.position()?;
         self.prepare(operation)?;
+        let position = self.position()?;
         self.run(operation)?.expect_code(0)?;
-        let acts = numbered(self.seen(position)?);
+        let acts = numbered(self.seen(position)?).into_iter().filter(Act::is_certain).collect();
         self.known.acts.entry(operation).or_insert(acts);
         self.judge(operation, position)?;
         if !self.known.worlds.contains_key(&operation.to) {
@@ -120,7 +120,26 @@ impl<'a> Bench<'a> {
         if operation.to == State::TakenOver {
             module += &self.course.imports(self.rig, Some(&self.lose()?));
         }
+        if (self.at, operation.to) == (State::Whole, State::Smaller) {
+            self.place_pod()?;
+        }
         self.rig.module(&module)
+    }
+
+    /// Gives the machine that is to leave something to drain.
+    fn place_pod(&self) -> Result<(), Failed> {
+        let pod = json!({ "apiVersion": "v1", "kind": "Pod",
+            "metadata": { "name": "work", "namespace": "kube-system" },
+            "spec": { "nodeName": self.course.machines().last(), "containers": [{ "name": "work", "image": "work" }] } });
+        let file = self.rig.folder().join("pod.json");
+        std::fs::write(&file, pod.to_string())?;
+        let apply = ["apply", "--server-side", "--validate=false", "--filename", &file.display().to_string()];
+        kubectl(self.rig, &self.kubeconfig()?.ok_or("expected a cluster in the state")?, &apply).map(drop)
+    }
+
+    fn kubeconfig(&self) -> Result<Option<String>, Failed> {
+        let cluster = self.states.attributes("kontinuum_talos_cluster")?;
+        Ok(cluster.and_then(|cluster| cluster["kubeconfig"].as_str().map(str::to_owned)))
     }
 
     /// Loses the state and the inventory. What is left is the talosconfig, in this file.
@@ -147,13 +166,13 @@ impl<'a> Bench<'a> {
     }
 
     pub(crate) fn position(&self) -> Result<Position, Failed> {
-        let events = self.rig.simulator()?.events().len();
+        let events = self.rig.simulator()?.event_count();
         Ok(Position { revisions: self.revisions.count()?, events, audit: self.audit.count() })
     }
 
-    fn seen(&self, since: Position) -> Result<Vec<Seen>, Failed> {
-        let calls = self.rig.simulator()?.events();
-        let mut seen: Vec<Seen> = calls[since.events..].iter().filter_map(call).collect();
+    /// What all witnesses saw since then.
+    pub(crate) fn seen(&self, since: Position) -> Result<Vec<Seen>, Failed> {
+        let mut seen = self.rig.simulator()?.picked_after(since.events, call);
         seen.extend(self.revisions.seen(since.revisions)?);
         seen.extend(self.audit.seen(since.audit));
         Ok(seen)
@@ -175,12 +194,10 @@ impl<'a> Bench<'a> {
             let clusters = etcd_clusters(self.rig, &machines)?;
             expect(clusters.len() == 1, || format!("expected one etcd cluster ever, but got {clusters:?}"))?;
         }
-        let calls = self.rig.simulator()?.events();
-        let asked: BTreeSet<String> = calls[since.events..]
-            .iter()
-            .filter(|call| call["method"] == "machine.MachineService/Bootstrap")
-            .map(|call| call["machine"].to_string())
-            .collect();
+        let asked = self.rig.simulator()?.picked_after(since.events, |call| {
+            (call["method"] == "machine.MachineService/Bootstrap").then(|| call["machine"].to_string())
+        });
+        let asked = BTreeSet::from_iter(asked);
         let most = usize::from(operation.from == State::Nothing || operation.to == State::Nothing);
         expect(asked.len() <= most, || {
             format!("expected {most} machines to bootstrap, but {asked:?} were asked")
@@ -216,15 +233,14 @@ impl<'a> Bench<'a> {
             expect(Instant::now() < deadline, || {
                 format!("another world than after an undisturbed operation:\n{differs}")
             })?;
-            self.rig.wait(async { tokio::time::sleep(LOOK * 50).await });
+            self.pause(LOOK * 100);
         }
     }
 
     fn world(&self) -> Result<World, Failed> {
         let mut world = remembered(self.rig, &self.course.machines(), &self.revisions.records()?)?;
-        if let Some(cluster) = self.states.attributes("kontinuum_talos_cluster")? {
-            let kubeconfig = cluster["kubeconfig"].as_str().ok_or("expected a kubeconfig in the state")?;
-            world.extend(objects(self.rig, kubeconfig)?);
+        if let Some(kubeconfig) = self.kubeconfig()? {
+            world.extend(objects(self.rig, &kubeconfig)?);
         }
         Ok(world)
     }
@@ -234,7 +250,7 @@ impl<'a> Bench<'a> {
 fn call(event: &Value) -> Option<Seen> {
     let (service, method) = event["method"].as_str()?.rsplit_once('/')?;
     let is_act = event["event"] == "request" && event["code"] == "OK" && !QUESTIONS.contains(&method);
-    (is_act && service.starts_with("machine.")).then(|| Seen {
+    (is_act && event["dry_run"] != true && service.starts_with("machine.")).then(|| Seen {
         at: event["time"].as_str().and_then(|time| time.parse().ok()).unwrap_or_default(),
         witness: Witness::Machine,
         what: format!("{} {method}", event["machine"].as_str().unwrap_or_default()),
@@ -245,7 +261,7 @@ pub(crate) fn expect(holds: bool, why: impl FnOnce() -> String) -> Result<(), Fa
     if holds { Ok(()) } else { Err(why().into()) }
 }
 
-fn explained(what: &str, why: Failed) -> Failed {
+pub(crate) fn explained(what: &str, why: Failed) -> Failed {
     format!("{what}: {}", why.message().unwrap_or_default()).into()
 }
 

@@ -4,7 +4,7 @@ use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::acts::{Act, Witness};
-use super::operations::{Operation, State};
+use super::operations::{Course, Operation, State};
 
 /// The order of the cells, the same in every run.
 const SEED: u64 = 20;
@@ -18,7 +18,7 @@ pub(crate) enum Disturbance {
     KilledAfter,
     /// The act takes effect, its reply is lost; an API server dies before it answers.
     ReplyLost,
-    /// The first machine loses its power, and boots.
+    /// The machine that the act is about, else the first one, loses its power and boots.
     Reboot,
     /// The API server does not answer for twenty seconds.
     NoApiServer,
@@ -66,21 +66,30 @@ impl Disturbance {
         matches!(self, Self::KilledAfter | Self::GivenUpAfter)
     }
 
+    /// Whether the run comes to an end by it.
+    pub(crate) const fn is_deadly(self) -> bool {
+        !matches!(self, Self::ReplyLost | Self::Reboot | Self::NoApiServer)
+    }
+
     /// Whether the operation is not wanted any more afterwards.
     pub(crate) const fn is_given_up(self) -> bool {
         matches!(self, Self::GivenUp | Self::GivenUpAfter)
     }
 
     /// Whether it can happen at an act.
-    fn fits(self, operation: &Operation, act: &Act) -> bool {
+    fn fits(self, course: &Course, operation: &Operation, act: &Act) -> bool {
         match self {
             Self::KilledBefore | Self::KilledAfter | Self::ClientKilled => true,
             // What was lost does not come back by giving up.
             Self::GivenUp => {
-                operation.from != operation.to && ![operation.from, operation.to].contains(&State::TakenOver)
+                course.given_up_at.contains(&act.witness)
+                    && operation.from != operation.to
+                    && ![operation.from, operation.to].contains(&State::TakenOver)
             }
             // What only we remember is as good as not done yet, and the API server's objects are put right by any apply.
-            Self::GivenUpAfter => act.witness == Witness::Machine && Self::GivenUp.fits(operation, act),
+            Self::GivenUpAfter => {
+                act.witness == Witness::Machine && Self::GivenUp.fits(course, operation, act)
+            }
             // An inventory in a file has no connection.
             Self::ReplyLost => act.witness != Witness::Inventory,
             // A machine that is being reset boots anyway.
@@ -109,9 +118,10 @@ impl fmt::Display for Cell {
 }
 
 /// All cells of an operation, by its acts in an undisturbed run, in their seeded order.
-pub(crate) fn cells(operation: Operation, acts: &[Act]) -> Vec<Cell> {
+pub(crate) fn cells(course: &Course, operation: Operation, acts: &[Act]) -> Vec<Cell> {
     let of = |act: &Act| {
-        let fitting = Disturbance::ALL.into_iter().filter(|disturbance| disturbance.fits(&operation, act));
+        let fitting =
+            Disturbance::ALL.into_iter().filter(|disturbance| disturbance.fits(course, &operation, act));
         fitting.map(|disturbance| Cell { operation, act: act.clone(), disturbance }).collect::<Vec<_>>()
     };
     let mut cells: Vec<Cell> = acts.iter().flat_map(of).collect();

@@ -1,56 +1,124 @@
-//! Disturbing an operation at one of its acts, and going on afterwards.
+//! Disturbing an operation at some of its acts, one after the other, and going on after each.
 
-use std::path::Path;
-use std::time::Duration;
+use std::collections::BTreeSet;
+use std::time::Instant;
 
 use libtest_mimic::Failed;
 
-use super::acts::Witness;
-use super::bench::{Bench, LOOK, Position};
-use super::cell::{Cell, Disturbance};
+use super::acts::{Act, Witness};
+use super::bench::{Bench, LOOK, Position, expect};
+use super::cell::Disturbance;
 use super::operations::{Operation, State};
-use crate::cases::faults::{ended, providers};
 use crate::cluster::RESOURCE;
-use crate::process::{Running, signal};
+use crate::process::{Ended, Running};
 use crate::rig::{LONG, QUICK};
 
-/// How long the API server does not answer.
-const AWAY: Duration = Duration::from_secs(20);
+/// One way through an operation, on which the same thing happens at each of some acts.
+pub(crate) struct Relay {
+    pub(crate) operation: Operation,
+    pub(crate) disturbance: Disturbance,
+    /// Where it is still to happen; no two of one name.
+    pub(crate) awaited: Vec<Act>,
+    /// Where it has happened, in that order.
+    pub(crate) struck: Vec<Act>,
+    /// When the API server is to answer again.
+    pub(crate) away_until: Option<Instant>,
+}
 
-/// How a cell went.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Tried {
-    /// It was disturbed, and all held.
-    Held,
-    /// The act did not come this time.
-    Absent,
+impl Relay {
+    /// One for the first so many of these acts that can be told apart on one way.
+    pub(crate) fn new(operation: Operation, disturbance: Disturbance, acts: Vec<Act>, most: usize) -> Self {
+        let mut names = BTreeSet::new();
+        let most = if disturbance.is_given_up() { 1 } else { most };
+        let awaited = acts.into_iter().filter(|act| names.insert(act.what.clone())).take(most).collect();
+        Self { operation, disturbance, awaited, struck: Vec::new(), away_until: None }
+    }
+
+    /// The awaited acts that a witness sees.
+    pub(crate) fn awaited_by(&self, witness: Witness) -> Vec<Act> {
+        self.awaited.iter().filter(|act| act.witness == witness).cloned().collect()
+    }
 }
 
 impl Bench<'_> {
-    /// Tries a cell, from the operation's beginning to the world after it.
-    pub(crate) fn disturb(&mut self, cell: &Cell) -> Result<Tried, Failed> {
+    /// Goes a relay's way, from the operation's beginning to the world after it. Only a run that was disturbed may fail.
+    pub(crate) fn disturb(&mut self, relay: &mut Relay) -> Result<(), Failed> {
+        self.prepare(relay.operation)?;
         let since = self.position()?;
-        self.prepare(cell.operation)?;
-        self.hold(cell)?;
-        let mut client = self.rig.start(&Self::arguments(cell.operation))?;
-        let reached = self.rig.wait(self.reached(cell, since, &mut client))?;
-        if reached {
-            self.strike(cell, since, &client)?;
-        } else {
-            self.let_go(cell, false)?;
-        }
-        let first = self.rig.wait(client.end(LONG))?;
-        if reached && cell.disturbance.is_given_up() {
-            return self.give_up(cell.operation, since).map(|()| Tried::Held);
-        }
-        if first.code != Some(0) {
-            if !reached {
-                first.clone().expect_code(0)?;
+        loop {
+            let so_far = relay.struck.len();
+            let ended = self.run_disturbed(relay, since)?;
+            let was_struck = relay.struck.len() > so_far;
+            if was_struck && relay.disturbance.is_given_up() {
+                return self.give_up(relay.operation, since);
             }
-            self.run(cell.operation)?.expect_code(0)?;
+            if !was_struck || ended.code == Some(0) {
+                ended.expect_code(0)?;
+                return self.arrived(relay.operation, since);
+            }
+            self.pass_over_seen(relay, since)?;
         }
-        self.arrived(cell.operation, since)?;
-        Ok(if reached { Tried::Held } else { Tried::Absent })
+    }
+
+    /// Runs the client once.
+    fn run_disturbed(&self, relay: &mut Relay, since: Position) -> Result<Ended, Failed> {
+        self.revisions.hold(&relay.awaited_by(Witness::Inventory), relay.disturbance.is_before())?;
+        let mut armed = self.hold(relay)?;
+        let mut client = self.rig.start(&Self::arguments(relay.operation))?;
+        while self.wait_for_act(relay, armed, &mut client)? {
+            let providers = self.freeze(&client);
+            let reached = self.reached(relay, armed)?;
+            let is_held = |act: &Act| relay.disturbance.is_before() || act.witness == Witness::Kubernetes;
+            expect(!(providers.is_empty() && reached.iter().any(is_held)), || {
+                "no provider was found".to_owned()
+            })?;
+            relay.awaited.retain(|act| !reached.contains(act));
+            relay.struck.extend(reached);
+            self.strike(relay, armed, &client, &providers)?;
+            self.let_go(relay.disturbance.is_before())?;
+            if relay.disturbance.is_deadly() {
+                self.see_end(&providers)?;
+                break;
+            }
+            self.pass_over_seen(relay, since)?;
+            armed = self.hold(relay)?;
+            self.signal(&providers, "CONT");
+        }
+        let ended = self.rig.wait(client.end(LONG))?;
+        self.bring_back(relay)?;
+        self.let_go(false)?;
+        self.revisions.hold(&[], false)?;
+        Ok(ended)
+    }
+
+    /// Leaves those acts to another relay of whose name one went by: after a disturbance it may come again, and nobody could
+    /// tell which one that is.
+    fn pass_over_seen(&self, relay: &mut Relay, since: Position) -> Result<(), Failed> {
+        let seen = self.seen(since)?;
+        relay.awaited.retain(|act| seen.iter().all(|seen| seen.what != act.what));
+        Ok(())
+    }
+
+    /// Waits for an awaited act; false when the client ends without one.
+    fn wait_for_act(&self, relay: &mut Relay, armed: Position, client: &mut Running) -> Result<bool, Failed> {
+        let deadline = Instant::now() + LONG;
+        loop {
+            self.pause(LOOK);
+            if relay.away_until.is_some_and(|until| Instant::now() >= until) {
+                self.bring_back(relay)?;
+            }
+            let is_over = client.has_ended()?;
+            if !self.reached(relay, armed)?.is_empty() {
+                self.gather(relay, armed);
+                return Ok(true);
+            }
+            if is_over {
+                return Ok(false);
+            }
+            expect(Instant::now() < deadline, || {
+                format!("the client neither ended nor went on within {LONG:?}")
+            })?;
+        }
     }
 
     /// Goes back to where an interrupted operation came from.
@@ -79,132 +147,5 @@ impl Bench<'_> {
         }
         ended.expect_code(0)?;
         self.arrived(back, since)
-    }
-
-    /// Has the act's witness stop it when it comes.
-    fn hold(&self, cell: &Cell) -> Result<(), Failed> {
-        let is_lost = cell.disturbance == Disturbance::ReplyLost;
-        let reply = cell.disturbance.is_after();
-        match cell.act.witness {
-            // A held transaction can't be let go: only a killed provider is held there.
-            Witness::Inventory if cell.disturbance.is_before() => self.revisions.hold(&cell.act),
-            Witness::Inventory => Ok(()),
-            Witness::Kubernetes => {
-                self.audit.hold(&cell.act, reply || is_lost);
-                Ok(())
-            }
-            Witness::Machine => {
-                let (machine, method) =
-                    cell.act.what.split_once(' ').ok_or("expected a machine and a method")?;
-                let fault = if is_lost { "drop-reply" } else { "hold" };
-                let skip = (cell.act.number - 1).to_string();
-                let mut arguments = vec!["fault", machine, fault, "--method", method, "--skip", &skip];
-                arguments.extend(reply.then_some("--reply"));
-                self.rig.wait(self.rig.simulator()?.command(&arguments)).map(drop)
-            }
-        }
-    }
-
-    /// Waits for the act; false when the operation ends without it.
-    async fn reached(&self, cell: &Cell, since: Position, client: &mut Running) -> Result<bool, Failed> {
-        let mut looks = tokio::time::interval(LOOK);
-        loop {
-            looks.tick().await;
-            let over = client.has_ended()?;
-            let is_reached = match cell.act.witness {
-                Witness::Inventory if cell.disturbance.is_before() => self.revisions.is_held(),
-                Witness::Inventory => self.revisions.has(&cell.act, since.revisions)?,
-                Witness::Kubernetes => self.audit.is_held(),
-                Witness::Machine => self.rig.simulator()?.has_event_after(since.events, |event| {
-                    event["event"] == "held" || event["fault"] == "drop-reply"
-                }),
-            };
-            if is_reached || over {
-                return Ok(is_reached);
-            }
-        }
-    }
-
-    /// Does what the cell is for, and lets go of the act.
-    fn strike(&self, cell: &Cell, since: Position, client: &Running) -> Result<(), Failed> {
-        let simulator = self.rig.simulator()?;
-        match cell.disturbance {
-            Disturbance::KilledBefore
-            | Disturbance::KilledAfter
-            | Disturbance::GivenUp
-            | Disturbance::GivenUpAfter => {
-                // One that had nothing more to do may have ended by itself.
-                for provider in providers(client.id()?).unwrap_or_default() {
-                    self.rig.wait(signal(provider, "KILL"))?;
-                    ended(self.rig, provider)?;
-                }
-                if cell.act.witness == Witness::Machine {
-                    // The machine has heard that its caller is gone.
-                    simulator.event_after(since.events, QUICK, |event| event["fault"] == "hold")?;
-                }
-                self.let_go(cell, cell.disturbance.is_before())
-            }
-            Disturbance::ReplyLost => {
-                if cell.act.witness == Witness::Kubernetes {
-                    // It has written, and not answered yet. Its machine starts it again.
-                    for server in self.api_servers()? {
-                        self.rig.wait(signal(server, "KILL"))?;
-                    }
-                }
-                self.let_go(cell, false)
-            }
-            Disturbance::Reboot => {
-                for switch in ["off", "on"] {
-                    self.rig.wait(simulator.command(&["power", switch, "cp-1"]))?;
-                }
-                self.let_go(cell, false)
-            }
-            Disturbance::NoApiServer => {
-                let servers = self.api_servers()?;
-                for server in &servers {
-                    self.rig.wait(signal(*server, "STOP"))?;
-                }
-                self.let_go(cell, false)?;
-                self.rig.wait(async { tokio::time::sleep(AWAY).await });
-                servers.iter().try_for_each(|server| self.rig.wait(signal(*server, "CONT")))
-            }
-            Disturbance::ClientKilled => {
-                let providers = providers(client.id()?).unwrap_or_default();
-                self.rig.wait(signal(client.id()?, "KILL"))?;
-                self.let_go(cell, false)?;
-                providers.into_iter().try_for_each(|provider| ended(self.rig, provider))
-            }
-        }
-    }
-
-    /// Lets everybody go on, or drops what was held.
-    fn let_go(&self, cell: &Cell, dropped: bool) -> Result<(), Failed> {
-        match cell.act.witness {
-            Witness::Inventory => self.revisions.let_go(),
-            Witness::Kubernetes => {
-                self.audit.let_go(dropped);
-                Ok(())
-            }
-            Witness::Machine => {
-                let machine = cell.act.what.split(' ').next().unwrap_or_default();
-                self.rig.wait(self.rig.simulator()?.command(&["clear-faults", machine])).map(drop)
-            }
-        }
-    }
-
-    /// The API servers' processes on this rig.
-    fn api_servers(&self) -> Result<Vec<u32>, Failed> {
-        let (folder, mut found) = (self.rig.folder().display().to_string(), Vec::new());
-        for entry in Path::new("/proc").read_dir()? {
-            let path = entry?.path();
-            let Some(id) = path.file_name().and_then(|name| name.to_str()?.parse().ok()) else { continue };
-            let command = std::fs::read(path.join("cmdline")).unwrap_or_default();
-            let command = String::from_utf8_lossy(&command).into_owned();
-            let program = command.split('\0').next().unwrap_or_default();
-            if program.ends_with("/kube-apiserver") && command.contains(&folder) {
-                found.push(id);
-            }
-        }
-        Ok(found)
     }
 }

@@ -1,6 +1,8 @@
 //! The inventory as a witness: triggers in its file write down what each transaction changes, and hold one before it is
 //! committed.
 
+use std::fs::File;
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
@@ -13,38 +15,8 @@ use serde_json::Value;
 
 use super::acts::{Act, Seen, Witness};
 
-/// A held transaction has written that much, so that SQLite had to begin writing it into the log beside the file:
-/// nothing else of it can be seen from outside.
-const WEIGHT: u64 = 16_000_000;
-
-/// Renewed leases are left out, since they come by the clock; tombstones, since they come with a deletion.
-const TRIGGERS: &str = "
-    CREATE TABLE act (number INTEGER PRIMARY KEY, at REAL NOT NULL, what TEXT NOT NULL, secrets TEXT);
-    CREATE TABLE held (what TEXT NOT NULL, count INTEGER NOT NULL);
-    CREATE TABLE weight (bytes BLOB NOT NULL);
-    CREATE VIEW forever AS
-        WITH RECURSIVE turn(number) AS (SELECT 1 UNION ALL SELECT number + 1 FROM turn) SELECT number FROM turn;
-    CREATE TRIGGER made AFTER INSERT ON record WHEN NEW.kind != 'Tombstone' BEGIN
-        INSERT INTO act (at, what, secrets) VALUES (unixepoch('subsec'),
-            NEW.kind || iif(NEW.kind = 'Lease', '', ' ' || NEW.name) || ' made', NEW.body ->> 'secrets');
-    END;
-    CREATE TRIGGER deleted AFTER DELETE ON record BEGIN
-        INSERT INTO act (at, what) VALUES (unixepoch('subsec'),
-            OLD.kind || iif(OLD.kind = 'Lease', '', ' ' || OLD.name) || ' deleted');
-    END;
-    CREATE TRIGGER changed AFTER UPDATE ON record WHEN NEW.kind != 'Lease' BEGIN
-        INSERT INTO act (at, what, secrets) VALUES (unixepoch('subsec'),
-            NEW.kind || ' ' || NEW.name || ': ' || coalesce((SELECT group_concat(key, ', ') FROM
-                (SELECT key FROM json_each(NEW.body) WHERE NEW.body -> key IS NOT OLD.body -> key ORDER BY key)), 'nothing'),
-            NEW.body ->> 'secrets');
-    END;
-    CREATE TRIGGER holds AFTER INSERT ON act WHEN EXISTS
-        (SELECT 1 FROM held WHERE held.what = NEW.what AND held.count =
-            (SELECT count(*) FROM act WHERE what = NEW.what)) BEGIN
-        INSERT INTO weight VALUES (zeroblob(16000000));
-        SELECT count(number) FROM forever;
-    END;
-";
+/// What makes a witness of an inventory.
+const TRIGGERS: &str = include_str!("witness.sql");
 
 /// An inventory's file with its triggers.
 pub(crate) struct Revisions {
@@ -72,7 +44,8 @@ impl Revisions {
 
     /// What was seen after these many acts.
     pub(crate) fn seen(&self, since: i64) -> Result<Vec<Seen>, Failed> {
-        let mut rows = self.connection.prepare("SELECT at, what FROM act WHERE number > ?1")?;
+        let mut rows =
+            self.connection.prepare("SELECT at, what FROM act WHERE number > ?1 ORDER BY number")?;
         let rows = rows.query_map([since], |row| Ok((row.get::<_, f64>(0)?, row.get(1)?)))?;
         rows.map(|row| {
             let (at, what) = row?;
@@ -88,28 +61,35 @@ impl Revisions {
         Ok(self.connection.query_row(count, [since], |row| row.get(0))?)
     }
 
-    /// Has the transaction of an act run for ever, without an end.
-    pub(crate) fn hold(&self, act: &Act) -> Result<(), Failed> {
-        self.let_go()?;
-        self.connection.execute(
-            "INSERT INTO held SELECT ?1, ?2 + (SELECT count(*) FROM act WHERE what = ?1)",
-            params![act.what, act.number],
-        )?;
+    /// Has the transactions of these acts run without an end (`before`), or else the one that follows each take a while. Nobody
+    /// may be held just now: that ends with its process only.
+    pub(crate) fn hold(&self, acts: &[Act], before: bool) -> Result<(), Failed> {
+        let transaction = self.connection.unchecked_transaction()?;
+        transaction.execute("DELETE FROM held", [])?;
+        for act in acts {
+            transaction.execute(
+                "INSERT INTO held SELECT NULL, ?1, ?2 + (SELECT count(*) FROM act WHERE what = ?1), ?3",
+                params![act.what, u32::try_from(act.number)?, before],
+            )?;
+        }
+        transaction.commit()?;
         // From here on the log beside the file grows by what is new.
         self.connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |_| Ok(()))?;
         Ok(())
     }
 
-    /// Whether the held transaction has come.
-    pub(crate) fn is_held(&self) -> bool {
-        let log = self.path.with_extension("db-wal");
-        std::fs::metadata(log).is_ok_and(|log| log.len() > WEIGHT / 2)
-    }
-
-    /// Holds nothing any more. Nobody may be held just now: that ends with its process only.
-    pub(crate) fn let_go(&self) -> Result<(), Failed> {
-        self.connection.execute("DELETE FROM held", [])?;
-        Ok(())
+    /// The act whose transaction is held, as the end of the log beside the file tells.
+    pub(crate) fn held(&self) -> Result<Option<String>, Failed> {
+        let log = File::open(self.path.with_extension("db-wal"))?;
+        let mut end = [0; 256];
+        let start = log.metadata()?.len().saturating_sub(end.len() as u64);
+        log.read_at(&mut end, start)?;
+        let end = String::from_utf8_lossy(&end);
+        let Some(id) = end.split(" is held ").nth(1) else { return Ok(None) };
+        Ok(self
+            .connection
+            .query_row("SELECT what FROM held WHERE id = ?1", [id], |row| row.get(0))
+            .optional()?)
     }
 
     /// Loses all records, which is no act of anybody.
@@ -127,13 +107,6 @@ impl Revisions {
         self.connection.execute(&format!("DELETE FROM record WHERE {meant}"), [])?;
         self.connection.execute("DELETE FROM act WHERE number > ?1", [so_far])?;
         Ok(())
-    }
-
-    /// Whether an act was committed after these many acts.
-    pub(crate) fn has(&self, act: &Act, since: i64) -> Result<bool, Failed> {
-        let count = "SELECT count(*) FROM act WHERE number > ?1 AND what = ?2";
-        let count: u32 = self.connection.query_row(count, params![since, act.what], |row| row.get(0))?;
-        Ok(count >= act.number)
     }
 
     /// All records but tombstones: kind, name, uid and body.

@@ -5,6 +5,7 @@ use std::path::Path;
 use libtest_mimic::Failed;
 use serde::{Deserialize, Serialize};
 
+use super::acts::Witness;
 use crate::cases::further_addons::{objects, web};
 use crate::cluster::{Cluster, OFF};
 use crate::rig::Rig;
@@ -44,6 +45,8 @@ pub(crate) struct Course {
     pub(crate) workers: u8,
     /// Whether it gets Cilium and cert-manager. Elsewhere Talos' own network is enough.
     pub(crate) is_complete: bool,
+    /// At whose acts an operation is given up, which takes a run for each.
+    pub(crate) given_up_at: &'static [Witness],
     pub(crate) operations: &'static [Operation],
 }
 
@@ -69,6 +72,7 @@ pub(crate) const SMALL: Course = Course {
     control_planes: 1,
     workers: 1,
     is_complete: false,
+    given_up_at: &[Witness::Inventory, Witness::Machine, Witness::Kubernetes],
     operations: &[
         CREATE,
         PATCH,
@@ -92,6 +96,7 @@ pub(crate) const SINGLE: Course = Course {
     control_planes: 1,
     workers: 0,
     is_complete: false,
+    given_up_at: SMALL.given_up_at,
     operations: &[CREATE, PATCH, PATCH_BACK, IMPORT, DELETE],
 };
 
@@ -101,6 +106,7 @@ pub(crate) const COMPLETE: Course = Course {
     control_planes: 1,
     workers: 1,
     is_complete: true,
+    given_up_at: &[],
     operations: &[
         CREATE,
         operation("remove cert-manager", State::Whole, State::Bare),
@@ -115,6 +121,7 @@ pub(crate) const LARGE: Course = Course {
     control_planes: 3,
     workers: 0,
     is_complete: false,
+    given_up_at: &[Witness::Machine],
     operations: &[
         CREATE,
         operation("let a control plane leave", State::Whole, State::Smaller),
@@ -123,7 +130,16 @@ pub(crate) const LARGE: Course = Course {
     ],
 };
 
+/// Controllers that are alone would wait for their own lease after each disturbance.
+const NO_ELECTIONS: &str = r#"yamlencode({ cluster = { for part in ["controllerManager", "scheduler"] :
+    part => { extraArgs = { leader-elect = "false" } } } })"#;
+
 impl Course {
+    /// Its name as that of a file.
+    pub(crate) fn file_name(&self) -> String {
+        self.name.to_lowercase().replace(',', "").replace(' ', "-")
+    }
+
     /// The cluster of a state. `patch` goes to the control planes.
     pub(crate) fn module(&self, rig: &Rig, state: State, patch: &str) -> Result<String, Failed> {
         let mut cluster = if self.is_complete {
@@ -144,6 +160,8 @@ impl Course {
                 cluster.arguments = format!("addons = {{\n{}\n{}\n}}", objects("key"), web(rig, 1)?);
             }
         }
+        let patch =
+            if self.control_planes == 1 { format!("{patch}, {NO_ELECTIONS}") } else { patch.to_owned() };
         let pool = "{ pool = kontinuum_instance_pool.control-plane }";
         let patched =
             format!("{{ pool = kontinuum_instance_pool.control-plane, config_patches = [{patch}] }}");

@@ -5,89 +5,105 @@ use std::time::Instant;
 
 use libtest_mimic::Failed;
 
-use super::bench::{Bench, Known};
-use super::cell::{Cell, cells};
-use super::disturb::Tried;
+use super::bench::{Bench, Known, explained};
+use super::cell::{Cell, Disturbance, cells};
+use super::disturb::Relay;
 use super::operations::{Course, Operation, State};
 use super::results::{Outcome, Results};
-use crate::rig::Rig;
 
 /// What is next.
 enum Step {
     Pass(Operation),
-    Disturb(Cell),
+    /// At the first of these cells, and at others of its column.
+    Disturb(Vec<Cell>),
 }
 
 /// Which cells are tried.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 pub(crate) struct Choice<'a> {
-    /// No more than so many.
-    pub(crate) most: Option<usize>,
+    /// None is begun after so many have held.
+    pub(crate) enough: usize,
+    /// So many at most on one way through an operation.
+    pub(crate) together: usize,
     /// Only those with this in their names.
-    pub(crate) name: Option<&'a str>,
-    /// Only those of these operations, unless there are none.
+    pub(crate) name: &'a str,
+    /// Only those of these operations.
     pub(crate) operations: &'a [Operation],
+    /// Only those of these columns.
+    pub(crate) disturbances: &'a [Disturbance],
     /// None is begun after that.
     pub(crate) until: Option<Instant>,
 }
 
-/// Tries cells until none is left, or one did not hold: its machines may be in any state then. How many held.
-pub(crate) fn walk(
-    rig: &mut Rig,
-    course: Course,
-    choice: Choice<'_>,
-    known: &mut Known,
-    results: &mut Results,
-) -> Result<usize, Failed> {
-    let mut bench = Bench::new(rig, course, known)?;
-    let mut tried: BTreeMap<Operation, usize> = BTreeMap::new();
-    let mut held = 0;
-    let left = |known: &Known, results: &Results, operation: &Operation| -> Option<Vec<Cell>> {
-        if !choice.operations.is_empty() && !choice.operations.contains(operation) {
+impl Choice<'_> {
+    /// The cells of an operation that are still to be tried; none before its acts are known.
+    fn left(
+        &self,
+        course: &Course,
+        operation: &Operation,
+        known: &Known,
+        results: &Results,
+    ) -> Option<Vec<Cell>> {
+        if !self.operations.contains(operation) {
             return Some(Vec::new());
         }
-        let mut cells = cells(*operation, known.acts.get(operation)?);
+        let mut cells = cells(course, *operation, known.acts.get(operation)?);
         cells.retain(|cell| {
-            !results.has(cell) && choice.name.is_none_or(|name| cell.to_string().contains(name))
+            self.disturbances.contains(&cell.disturbance)
+                && !results.has(cell)
+                && cell.to_string().contains(self.name)
         });
         Some(cells)
-    };
-    while choice.most.is_none_or(|most| held < most)
-        && choice.until.is_none_or(|until| Instant::now() < until)
-    {
-        let Some(step) = next(course, bench.at, &tried, |operation| left(bench.known(), results, operation))
-        else {
-            break;
-        };
-        match step {
-            Step::Pass(operation) => {
-                bench.pass(operation)?;
-                results.keep_known(bench.known())?;
-            }
-            Step::Disturb(cell) => {
-                let started = Instant::now();
-                let outcome = bench.disturb(&cell);
-                let seconds = started.elapsed().as_secs();
-                eprintln!("{seconds:>4} s  {cell}  {outcome:?}");
-                *tried.entry(cell.operation).or_default() += 1;
-                held += usize::from(matches!(outcome, Ok(Tried::Held)));
-                let (outcome, failed) = match outcome {
-                    Ok(Tried::Held) => (Outcome::Held, None),
-                    Ok(Tried::Absent) => (Outcome::Absent, None),
-                    Err(why) => {
-                        let why = why.message().unwrap_or_default().to_owned();
-                        (Outcome::Failed(why.clone()), Some(format!("{cell}: {why}")))
-                    }
-                };
-                results.keep(&cell, outcome, seconds)?;
-                results.show(&bench.known().acts)?;
-                if let Some(why) = failed {
-                    return Err(why.into());
-                }
+    }
+}
+
+/// Tries cells until none is left, or one did not hold: its machines may be in any state then. How many held.
+pub(crate) fn walk(
+    bench: &mut Bench<'_>,
+    choice: Choice<'_>,
+    results: &mut Results,
+) -> Result<usize, Failed> {
+    let course = bench.course;
+    let mut tried: BTreeMap<Operation, usize> = BTreeMap::new();
+    let mut held = 0;
+    while held < choice.enough && choice.until.is_none_or(|until| Instant::now() < until) {
+        match next(course, bench.at, &tried, |operation| {
+            choice.left(&course, operation, bench.known(), results)
+        }) {
+            None => break,
+            Some(Step::Pass(operation)) => bench.pass(operation)?,
+            Some(Step::Disturb(cells)) => {
+                let Cell { operation, disturbance, .. } = cells[0];
+                let column = cells.into_iter().filter(|cell| cell.disturbance == disturbance);
+                let acts = column.map(|cell| cell.act).collect();
+                *tried.entry(operation).or_default() += 1;
+                held += go(bench, Relay::new(operation, disturbance, acts, choice.together), results)?;
             }
         }
     }
     Ok(held)
+}
+
+/// Goes a relay's way and keeps what came of it. How many cells held.
+fn go(bench: &mut Bench<'_>, mut relay: Relay, results: &mut Results) -> Result<usize, Failed> {
+    let started = Instant::now();
+    let gone = bench.disturb(&mut relay);
+    let Relay { operation, disturbance, awaited, struck, .. } = relay;
+    let held = struck.len();
+    let outcome = match gone {
+        Err(_) => Outcome::Failed,
+        Ok(()) if struck.is_empty() => Outcome::Absent,
+        Ok(()) => Outcome::Held,
+    };
+    let acts = if struck.is_empty() { awaited } else { struck };
+    let names: Vec<String> = acts.iter().map(ToString::to_string).collect();
+    let way =
+        format!("{} / {} / {} / {}", bench.course.name, operation.name, disturbance.name(), names.join("; "));
+    eprintln!("{:>4} s  {outcome:?} {}  {way}", started.elapsed().as_secs(), acts.len());
+    for act in acts {
+        results.keep(&Cell { operation, act, disturbance }, outcome)?;
+    }
+    gone.map(|()| held).map_err(|why| explained(&way, why))
 }
 
 /// The next step from a state; none when nothing is left anywhere. `left` tells an operation's cells that are left, once its
@@ -103,8 +119,7 @@ fn next(
     let first =
         here.clone().filter(wants).min_by_key(|operation| tried.get(operation).copied().unwrap_or_default());
     if let Some(operation) = first {
-        let cell = left(operation).and_then(|cells| cells.into_iter().next());
-        return Some(cell.map_or(Step::Pass(*operation), Step::Disturb));
+        return Some(left(operation).map_or(Step::Pass(*operation), Step::Disturb));
     }
     // From the whole cluster every state is one step away, and it is one or two steps away from every other one.
     let elsewhere = course.operations.iter().find(wants)?;

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::sync::LazyLock;
 
 use libtest_mimic::Failed;
 use regex::Regex;
@@ -10,7 +11,7 @@ use tokio::process::Command;
 
 use super::inventory::Record;
 use crate::lab;
-use crate::process::Running;
+use crate::process::{Ended, Running};
 use crate::rig::{QUICK, Rig};
 
 /// Lines that say what there is.
@@ -59,13 +60,18 @@ fn flattened(value: &Value, path: String, fields: &mut Vec<String>) {
     }
 }
 
-/// The objects of the cluster and the releases.
-pub(crate) fn objects(rig: &Rig, kubeconfig: &str) -> Result<World, Failed> {
+/// Runs the lab's kubectl, which has to succeed.
+pub(crate) fn kubectl(rig: &Rig, kubeconfig: &str, arguments: &[&str]) -> Result<Ended, Failed> {
     let file = rig.folder().join("kubeconfig");
     std::fs::write(&file, kubeconfig)?;
     let mut kubectl = Command::new(lab::program("kubectl")?);
-    kubectl.args(["get", KINDS, "--all-namespaces", "--output", "json"]).env("KUBECONFIG", file);
-    let listed = rig.wait(async { Running::start(kubectl)?.end(QUICK).await })?.expect_code(0)?;
+    kubectl.args(arguments).env("KUBECONFIG", file).env("HOME", rig.folder().join("home"));
+    rig.wait(async { Running::start(kubectl)?.end(QUICK).await })?.expect_code(0)
+}
+
+/// The objects of the cluster and the releases.
+pub(crate) fn objects(rig: &Rig, kubeconfig: &str) -> Result<World, Failed> {
+    let listed = kubectl(rig, kubeconfig, &["get", KINDS, "--all-namespaces", "--output", "json"])?;
     let listed: Value = serde_json::from_str(&listed.stdout)?;
     let mut world = World::new();
     let mut releases: BTreeMap<String, (u64, String)> = BTreeMap::new();
@@ -80,10 +86,13 @@ pub(crate) fn objects(rig: &Rig, kubeconfig: &str) -> Result<World, Failed> {
             continue;
         }
         let more = match kind.as_str() {
-            "Node" => format!(
-                "{} {} {}",
-                object["metadata"]["labels"], object["spec"]["taints"], object["spec"]["unschedulable"]
-            ),
+            "Node" => {
+                // Kubernetes takes its own off a while after a node is ready.
+                let is_ours = |taint: &&Value| !taint["key"].to_string().contains("node.kubernetes.io/");
+                let taints = object["spec"]["taints"].as_array().into_iter().flatten().filter(is_ours);
+                let taints: Value = taints.cloned().collect();
+                format!("{} {taints} {}", object["metadata"]["labels"], object["spec"]["unschedulable"])
+            }
             "ConfigMap" | "Deployment" => format!("{}{}", object["data"], object["spec"]["replicas"]),
             _ => String::new(),
         };
@@ -107,6 +116,13 @@ fn alike(rig: &Rig, text: &str) -> Result<String, Failed> {
     let text = text
         .replace(network.trim_end_matches('0'), "10.0.0.")
         .replace(&rig.folder().display().to_string(), "FOLDER");
+    let replaced =
+        |text: String, (pattern, name): &(Regex, &str)| pattern.replace_all(&text, *name).into_owned();
+    Ok(RANDOM.as_ref()?.iter().fold(text, replaced))
+}
+
+/// What differs from run to run, and what stands in its place.
+static RANDOM: LazyLock<Result<Vec<(Regex, &str)>, regex::Error>> = LazyLock::new(|| {
     let patterns = [
         (r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", "UID"),
         (r"\d{4}-\d\d-\d\dT[0-9:.]+Z", "TIME"),
@@ -115,12 +131,12 @@ fn alike(rig: &Rig, text: &str) -> Result<String, Failed> {
         // The last line of a certificate is as long as it happens to be.
         (r"[A-Za-z0-9+/]*={0,2}\\n-----END", "-----END"),
         (r"\b[a-z0-9]{6}\.[a-z0-9]{16}\b", "TOKEN"),
+        // Of a machine's addresses, among others.
+        (r#"instance = "[0-9a-f]{16}""#, "instance = DIGEST"),
         (r"\bbootstrap-token-[a-z0-9]{6}\b", "bootstrap-token"),
     ];
-    patterns.iter().try_fold(text, |text, (pattern, name)| {
-        Ok(Regex::new(pattern)?.replace_all(&text, *name).into_owned())
-    })
-}
+    patterns.into_iter().map(|(pattern, name)| Ok((Regex::new(pattern)?, name))).collect()
+});
 
 /// What one world has and the other has not.
 pub(crate) fn difference(expected: &World, found: &World) -> String {
