@@ -58,7 +58,7 @@ test: lab ## Run every test but those of the next two targets
 .PHONY: test-cluster-api
 test-cluster-api: lab ## Run Cluster API's own control plane on the modules for CAPTF, through its whole life (needs root)
 	tests/lab/build cluster-api
-	$(CARGO) test --locked --test cluster_api -- --include-ignored
+	$(CARGO) test --locked --workspace --test cluster_api -- --include-ignored
 
 # For less at a time: `make test-faults FAULT_MINUTES=50 FAULT_PARTS="matrix race"`. The next run goes on from there.
 FAULT_MINUTES ?= 0
@@ -81,8 +81,8 @@ captf-image: ## Build the images that CAPTF runs, as OCI layouts in target/captf
 	CARGO="$(CARGO)" modules/captf/image/build
 
 .PHONY: captf-check
-captf-check: lab captf-image ## Judge the modules and images for CAPTF by its contract, and run them as its Jobs do
-	KONTINUUM_CAPTF_IMAGES="$(TARGET)/captf" $(CARGO) test --locked --test captf
+captf-check: lab build captf-image ## Judge the modules and images for CAPTF by its contract, and run them as its Jobs do
+	KONTINUUM_CAPTF_IMAGES="$(TARGET)/captf" $(CARGO) test --locked --workspace --test captf
 
 .PHONY: quickstart
 quickstart: ## A cluster on simulated machines: build, apply, show

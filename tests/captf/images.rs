@@ -1,5 +1,6 @@
 //! The images that Jobs run: those of `make captf-image`, else one that is packed here around the provider under test.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};
@@ -21,27 +22,40 @@ pub(crate) fn released() -> Option<PathBuf> {
     std::env::var_os("KONTINUUM_CAPTF_IMAGES").map(PathBuf::from)
 }
 
-/// The image of the module `machine`, made and unpacked when it is first asked for. It goes with the last case.
+/// The images by their modules, each made and unpacked when it is first asked for. They go with the last case.
 #[derive(Debug, Default)]
 pub(crate) struct Images {
-    unpacked: Mutex<Option<TempDir>>,
+    unpacked: Mutex<BTreeMap<&'static str, TempDir>>,
 }
 
 impl Images {
-    /// The root of its file system.
+    /// The root of the file system of the module `machine`.
     pub(crate) fn root(&self) -> Result<PathBuf, Failed> {
+        self.root_of("machine")
+    }
+
+    /// A module's files: those in its image, where it was released.
+    pub(crate) fn module(&self, module: &'static str) -> Result<PathBuf, Failed> {
+        Ok(if released().is_some() {
+            self.root_of(module)?.join("captf/module")
+        } else {
+            modules().join(module)
+        })
+    }
+
+    fn root_of(&self, module: &'static str) -> Result<PathBuf, Failed> {
         let mut unpacked = self.unpacked.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(folder) = &*unpacked {
+        if let Some(folder) = unpacked.get(module) {
             return Ok(folder.path().join("root"));
         }
         let folder = tempfile::Builder::new().prefix("kontinuum-image-").tempdir()?;
         let layout = match released() {
-            Some(images) => images.join("machine"),
+            Some(images) => images.join(module),
             None => pack(folder.path())?,
         };
         let root = folder.path().join("root");
         unpack(&layout, &root)?;
-        *unpacked = Some(folder);
+        unpacked.insert(module, folder);
         Ok(root)
     }
 

@@ -18,7 +18,7 @@ spec:
           properties:
             spec:
               type: object
-              required: [source]
+              required: [source, identityRef]
               properties:
                 source:
                   type: object

@@ -10,7 +10,6 @@ use serde_json::{Map, Value, json};
 use tokio::process::Command;
 
 use crate::contract::{FLAGS, INPUTS, Role, installation};
-use crate::images::modules;
 use crate::pod::Pod;
 use crate::process::{Ended, Running};
 use crate::rig::{LONG, Rig};
@@ -206,7 +205,7 @@ impl<'a> Object<'a> {
         std::fs::create_dir_all(work.join("root"))?;
         if !module.exists() {
             std::fs::create_dir(&module)?;
-            for file in modules().join(self.module).read_dir()? {
+            for file in self.rig.images().module(self.module)?.read_dir()? {
                 let file = file?;
                 std::fs::copy(file.path(), module.join(file.file_name()))?;
             }

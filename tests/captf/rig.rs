@@ -208,7 +208,7 @@ impl Rig {
 
     /// Fails if any command so far showed a secret of a payload, a state or an inventory, or the simulator's events tell one.
     pub(crate) fn shows_no_secret(&self) -> Result<(), Failed> {
-        let mut secrets = Secrets::below(self.folder())?;
+        let mut secrets = Secrets::default().and_below(self.folder())?;
         let token = self.folder().join("account/token");
         if token.exists() {
             secrets.collect(&format!("token: {}", std::fs::read_to_string(token)?))?;

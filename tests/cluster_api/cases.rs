@@ -13,7 +13,11 @@ use crate::wanted::{self, INFRASTRUCTURE, Surge};
 /// Every case; `missing` says why none can run here.
 pub(crate) fn all(missing: Option<&'static str>) -> Vec<Trial> {
     vec![
-        trial("a_control_plane_grows_from_one_machine_to_three_and_leaves_nothing", missing, grows),
+        trial(
+            "a_control_plane_grows_is_rolled_out_without_a_spare_machine_and_leaves_nothing",
+            missing,
+            grows,
+        ),
         trial("a_control_plane_is_rolled_out_heals_and_shrinks", missing, lives),
     ]
 }
@@ -34,13 +38,15 @@ fn run(case: impl Future<Output = Outcome>) -> Result<(), Failed> {
     runtime.block_on(case).map_err(|failure| told(&failure).into())
 }
 
-/// One machine, then three, each in a zone of its own; then all are deleted at once.
+/// One machine, then three, each in a zone of its own; they are replaced without one to spare; then all are deleted at once.
 async fn grows() -> Outcome {
     let site = Site::new(&ZONES).await?;
     site.declare(&wanted::cluster(&site.balancer_key().await?)?).await?;
     site.declare(&[wanted::template("first")?, wanted::control_plane(1, "first", Surge::One)?]).await?;
     site.stands(1).await?;
     site.declare(&[wanted::control_plane(3, "first", Surge::One)?]).await?;
+    site.stands(3).await?;
+    site.declare(&[wanted::template("second")?, wanted::control_plane(3, "second", Surge::None)?]).await?;
     let machines = site.stands(3).await?;
     let zones: BTreeSet<_> =
         machines.iter().filter_map(|machine| machine.text_at(&["spec", "failureDomain"])).collect();
@@ -50,17 +56,15 @@ async fn grows() -> Outcome {
     site.end().await
 }
 
-/// Three machines are replaced by those of other templates, one dies, and one stays.
+/// Three machines are replaced by those of another template, one dies, and one stays.
 async fn lives() -> Outcome {
     let mut site = Site::new(&SPARE).await?;
     site.declare(&wanted::cluster(&site.balancer_key().await?)?).await?;
     site.declare(&[wanted::template("first")?, wanted::control_plane(3, "first", Surge::One)?]).await?;
     site.stands(3).await?;
 
-    for (template, surge) in [("second", Surge::One), ("third", Surge::None)] {
-        site.declare(&[wanted::template(template)?, wanted::control_plane(3, template, surge)?]).await?;
-        site.stands(3).await?;
-    }
+    site.declare(&[wanted::template("second")?, wanted::control_plane(3, "second", Surge::One)?]).await?;
+    site.stands(3).await?;
 
     // What the control plane leaves when it could not make the Machine to it.
     site.declare(&[wanted::orphan("orphan")?]).await?;
@@ -73,7 +77,7 @@ async fn lives() -> Outcome {
     site.is_gone(dead.reference()).await?;
     site.stands(3).await?;
 
-    site.declare(&[wanted::control_plane(1, "third", Surge::One)?]).await?;
+    site.declare(&[wanted::control_plane(1, "second", Surge::One)?]).await?;
     site.stands(1).await?;
     site.end().await
 }

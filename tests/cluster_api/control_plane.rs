@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::failure::Outcome;
 use crate::site::{LONG, Site};
-use crate::wanted::{CLUSTER_API, CONTROL_PLANE, NAME, NAMESPACE};
+use crate::wanted::{CLUSTER_API, CONTROL_PLANE, INFRASTRUCTURE, NAME, NAMESPACE};
 
 /// What its controller has to say of it.
 const CONDITIONS: [&str; 5] =
@@ -19,7 +19,12 @@ impl Site {
     /// Waits until the control plane stands as it is wanted, with this many machines. Answers them.
     pub(crate) async fn stands(&self, replicas: usize) -> Outcome<Vec<Object>> {
         let what = format!("the control plane has {replicas} machines");
-        self.until(&what, LONG, async || self.judge(replicas).await).await
+        let began = std::time::Instant::now();
+        let machines = self.until(&what, LONG, async || self.judge(replicas).await).await?;
+        let ids: Vec<_> =
+            machines.iter().filter_map(|machine| machine.text_at(&["spec", "providerID"])).collect();
+        eprintln!("after {} s {what}: {}", began.elapsed().as_secs(), ids.join(", "));
+        Ok(machines)
     }
 
     async fn judge(&self, replicas: usize) -> Outcome<Vec<Object>> {
@@ -44,6 +49,14 @@ impl Site {
         let machines = self.all(CLUSTER_API, "Machine").await?;
         if machines.len() != replicas {
             return Err(format!("there are {} Machines", machines.len()).into());
+        }
+        // Its conditions may still be those of before a change.
+        let template =
+            control_plane.text_at(&["spec", "machineTemplate", "spec", "infrastructureRef", "name"]);
+        for machine in self.all(INFRASTRUCTURE, "TerraformMachine").await? {
+            if machine.annotations().get("cluster.x-k8s.io/cloned-from-name").copied() != template {
+                return Err(format!("{} is not of the template {template:?}", machine.reference()).into());
+            }
         }
         let nodes = self.workload().await?.nodes().await?;
         if nodes.len() != replicas {

@@ -68,6 +68,11 @@ impl Hosts {
         }
     }
 
+    /// Whether a host has its power.
+    pub(crate) fn is_running(&self, name: &str) -> bool {
+        self.running.contains_key(name)
+    }
+
     /// A file of a host, from outside, once it is there. Those that the system came with are not.
     pub(crate) fn file(&self, name: &str, path: &str) -> PathBuf {
         self.folder.join(name).join("files").join(path)

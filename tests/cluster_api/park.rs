@@ -9,14 +9,9 @@ pub(crate) type Place = (&'static str, u8, Option<&'static str>);
 pub(crate) const ZONES: [Place; 3] =
     [("linux-1", 11, Some("a")), ("linux-2", 12, Some("b")), ("linux-3", 13, Some("c"))];
 
-/// Hosts for three machines, one more while they are replaced, and one that dies.
-pub(crate) const SPARE: [Place; 5] = [
-    ("linux-1", 11, None),
-    ("linux-2", 12, None),
-    ("linux-3", 13, None),
-    ("linux-4", 14, None),
-    ("linux-5", 15, None),
-];
+/// Hosts for three machines, and one more while they are replaced or when one has died.
+pub(crate) const SPARE: [Place; 4] =
+    [("linux-1", 11, None), ("linux-2", 12, None), ("linux-3", 13, None), ("linux-4", 14, None)];
 
 /// The root module that declares them.
 pub(crate) fn module(places: &[Place]) -> String {

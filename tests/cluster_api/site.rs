@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use kontinuum::clients::inventory::{Environment, Inventory, Location};
 use kontinuum::clients::kubernetes::{Client, Filter, Object, Reference, Write};
-use kontinuum::domain::record::{InstanceRecord, PoolRecord};
+use kontinuum::domain::record::{InstanceRecord, PoolRecord, Work};
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
@@ -147,7 +147,7 @@ impl Site {
         .await
     }
 
-    /// Deletes the cluster and looks whether anything of it stayed: an object, a claim, a payload.
+    /// Deletes the cluster and looks whether anything of it stayed: an object, a claim, a payload, a backend.
     pub(crate) async fn end(self) -> Outcome {
         self.delete(CLUSTER_API, "Cluster", NAME).await?;
         for (api_version, kind) in [
@@ -174,6 +174,21 @@ impl Site {
                 pools.len()
             )
             .into());
+        }
+        for machine in &machines {
+            let has_keys = self.hosts.file(&machine.name, "etc/kubernetes/pki/ca.key").exists();
+            match (self.hosts.is_running(&machine.name), &machine.body.work, has_keys) {
+                (true, Work::Untouched, false) | (false, Work::Fenced { .. }, true) => {}
+                found => {
+                    return Err(
+                        format!("{} is neither clean nor dead and fenced: {found:?}", machine.name).into()
+                    );
+                }
+            }
+        }
+        let balancer = std::fs::read_to_string(self.hosts.file("balancer", "etc/haproxy/haproxy.cfg"))?;
+        if balancer.lines().any(|line| line.trim_start().starts_with("server ")) {
+            return Err(format!("the load balancer has backends left:\n{balancer}").into());
         }
         self.jobs.own("park", &self.park, "destroy").await?;
         let machines = self.inventory.list::<InstanceRecord>().await?;

@@ -10,7 +10,8 @@ locals {
   zones = var.failure_domains != null ? var.failure_domains : flatten([
     for inventory in data.kontinuum_instances.inventory : [
       for machine in inventory.instances : try(machine.labels[var.zone_label], "")
-      if alltrue([for key, value in var.zone_selector : try(machine.labels[key] == value, false)])
+      if(length(var.zone_selector) > 0 || contains(keys(machine.labels), "cluster-api")) &&
+      alltrue([for key, value in var.zone_selector : try(machine.labels[key] == value, false)])
     ]
   ])
 }
@@ -26,6 +27,11 @@ resource "terraform_data" "endpoint" {
     precondition {
       condition     = local.endpoint != null
       error_message = "The cluster has no endpoint: set spec.variables.endpoint to the control planes' shared address or to a load balancer, as in { host = \"10.0.0.10\" }, or set spec.controlPlaneEndpoint."
+    }
+
+    precondition {
+      condition     = alltrue([for balancer in var.load_balancers : balancer.ssh != null])
+      error_message = "Each of spec.variables.load_balancers needs ssh = { host, host_key }: without it, its file would be one in the pod of a Job."
     }
 
     postcondition {

@@ -34,7 +34,7 @@ variable "zone_label" {
 }
 
 variable "zone_selector" {
-  description = "The labels of machines that can become control planes. A zone where none of them stands would be chosen each time, and keep the control plane waiting for ever."
+  description = "The labels of machines that can become control planes. A zone where none of them stands would be chosen each time, and keep the control plane waiting for ever. Default: all that have the label cluster-api."
   type        = map(string)
   default     = {}
 }

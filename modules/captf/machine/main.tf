@@ -3,7 +3,7 @@
 
 locals {
   # Whoever comes again without a state gets the machine that it had.
-  owner = join("/", [for tag in ["namespace", "kind", "name"] : var.captf_tags["captf.io/${tag}"]])
+  owner = "${var.captf_object.namespace}/${var.captf_object.kind}/${var.captf_object.name}"
 
   # Names of pools and hosts have 63 characters at most, and no dot.
   names = {
@@ -25,6 +25,7 @@ resource "kontinuum_instance_pool" "claim" {
 
   name                 = local.names.pool
   owner                = local.owner
+  annotations          = var.captf_tags
   replicas             = 1
   require_capacity     = true
   wipe_user_volumes    = var.volumes.wipe
@@ -41,6 +42,11 @@ resource "kontinuum_instance_pool" "claim" {
   timeouts = { create = var.timeouts.claim, delete = var.timeouts.reset }
 
   lifecycle {
+    precondition {
+      condition     = length(local.exports) > 0
+      error_message = "No cluster module says which load balancers a control plane joins: for a cluster that is managed elsewhere, set the variable external_cluster_exports, to { load_balancers = {} } where there are none."
+    }
+
     precondition {
       condition     = try(local.exports.schema, local.schema) == local.schema
       error_message = "The cluster module exports ${try(local.exports.schema, "")}, and this machine module reads ${local.schema}: use images of the same version."

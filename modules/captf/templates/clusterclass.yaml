@@ -106,6 +106,7 @@ spec:
       rollout:
         strategy:
           type: RollingUpdate
+          # Takes a machine to spare in every zone; see kubeadm.yaml.
           rollingUpdate: { maxSurge: 1 }
       remediation:
         maxRetry: 3

@@ -1,4 +1,4 @@
-# A cluster of kubeadm on Linux hosts, whose control planes share the address 10.0.0.10.
+# A cluster of kubeadm on Linux hosts with cloud-init, whose control planes share the address 10.0.0.10.
 apiVersion: cluster.x-k8s.io/v1beta2
 kind: Cluster
 metadata:
@@ -49,9 +49,9 @@ spec:
   rollout:
     strategy:
       type: RollingUpdate
-      # 1 takes a fourth machine first. Where the park has none to spare, a rollout would wait for it for ever: 0 lets one go
-      # before the next comes, and needs three replicas.
-      rollingUpdate: { maxSurge: 1 }
+      # 0 lets one machine go before the next comes, and needs three replicas. 1 takes a further machine first, in the zone of
+      # Cluster API's choice: without one to spare in every zone, a rollout would wait for it for ever.
+      rollingUpdate: { maxSurge: 0 }
   remediation:
     # By default it tries without end and without a pause: one mistake in a template would go through the whole park.
     maxRetry: 3
@@ -136,8 +136,8 @@ spec:
       - { type: Ready, status: Unknown, timeoutSeconds: 300 }
       - { type: Ready, status: "False", timeoutSeconds: 300 }
     unhealthyMachineConditions:
-      # Longer than a Job that applies, and than the time between two checks for drift (half an hour): a machine is looked at
-      # no more often than that.
+      # Longer than a Job that applies, and than the time between two checks for drift (half an hour): without
+      # `annotateMachine`, a machine is looked at no more often than that.
       - { type: InfrastructureReady, status: "False", timeoutSeconds: 2700 }
 ---
 apiVersion: cluster.x-k8s.io/v1beta2

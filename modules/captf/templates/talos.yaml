@@ -1,8 +1,9 @@
-# A cluster of Talos machines, by Talos' own providers for Cluster API. The control planes share the address 10.0.0.10, which
-# Talos raises by itself. Cluster, TerraformCluster and MachineHealthChecks are those of kubeadm.yaml, with this controlPlaneRef:
+# A cluster of Talos machines, by Talos' own providers for Cluster API (control plane 0.5, bootstrap 0.6). The control planes
+# share the address 10.0.0.10, which Talos raises by itself.
+# Cluster, TerraformCluster and MachineHealthChecks are those of kubeadm.yaml, with this controlPlaneRef:
 #
 #   controlPlaneRef: { apiGroup: controlplane.cluster.x-k8s.io, kind: TalosControlPlane, name: demo }
-apiVersion: controlplane.cluster.x-k8s.io/v1beta1
+apiVersion: controlplane.cluster.x-k8s.io/v1alpha3
 kind: TalosControlPlane
 metadata:
   name: demo
@@ -10,15 +11,13 @@ metadata:
 spec:
   replicas: 3
   version: v1.36.3
-  machineTemplate:
-    spec:
-      infrastructureRef:
-        apiGroup: infrastructure.cluster.x-k8s.io
-        kind: TerraformMachineTemplate
-        name: demo-talos-control-plane
-      deletion: { nodeDrainTimeoutSeconds: 600 }
+  infrastructureTemplate:
+    apiVersion: infrastructure.cluster.x-k8s.io/v1alpha1
+    kind: TerraformMachineTemplate
+    name: demo-talos-control-plane
   rolloutStrategy:
     type: RollingUpdate
+    # Takes a machine to spare in every zone.
     rollingUpdate: { maxSurge: 1 }
   controlPlaneConfig:
     controlplane:
@@ -76,7 +75,7 @@ spec:
         name: demo-talos-workers
       deletion: { nodeDrainTimeoutSeconds: 600 }
 ---
-apiVersion: bootstrap.cluster.x-k8s.io/v1beta1
+apiVersion: bootstrap.cluster.x-k8s.io/v1alpha3
 kind: TalosConfigTemplate
 metadata:
   name: demo-workers

@@ -22,13 +22,17 @@ pub(crate) fn cases(images: &Arc<Images>) -> Vec<Trial> {
 }
 
 fn life(rig: &mut Rig) -> Result<(), Failed> {
-    let balancer = json!({ "kind": "haproxy", "path": "/etc/haproxy/haproxy.cfg" });
+    let mut balancer = json!({ "kind": "haproxy", "path": "/etc/haproxy/haproxy.cfg" });
     let variables = json!({
         "endpoint": { "host": "10.0.0.10", "port": 443 },
         "failure_domains": ["b", "a", "b"],
         "load_balancers": { "first": balancer },
     });
     let mut cluster = Object::cluster(rig, &variables)?;
+    let refused = cluster.job(Operation::Apply)?.expect_code(1)?.said();
+    assert!(refused.contains("load_balancers needs ssh"), "{refused}");
+    balancer["ssh"] = json!({ "host": "10.0.0.10", "host_key": "ssh-ed25519 AAAA" });
+    cluster.set_variable("load_balancers", json!({ "first": balancer }));
     cluster.job(Operation::Apply)?.expect_code(0)?;
     let outputs = cluster.outputs()?;
     assert_eq!(outputs["control_plane_endpoint"], json!({ "host": "10.0.0.10", "port": 443 }));
@@ -94,9 +98,9 @@ fn zones(rig: &mut Rig) -> Result<(), Failed> {
     };
     rig.register(&format!(
         "{}{}{}",
-        instance("a", 11, "zone = \"hall-2\", role = \"control-plane\""),
-        instance("b", 12, "zone = \"hall-1\""),
-        instance("c", 13, "")
+        instance("a", 11, "cluster-api = \"talos\", zone = \"hall-2\", role = \"control-plane\""),
+        instance("b", 12, "cluster-api = \"talos\", zone = \"hall-1\""),
+        instance("c", 13, "zone = \"of-others\"")
     ))?;
     cluster.set_variable("zone_label", json!("zone"));
     cluster.job(Operation::Apply)?.expect_code(0)?;

@@ -1,6 +1,7 @@
 //! The cases.
 
 mod cluster;
+mod interrupted;
 mod linux;
 mod pods;
 mod race;
@@ -32,6 +33,7 @@ pub(crate) fn all(images: &Arc<Images>) -> Vec<Trial> {
         rules::cases(),
         cluster::cases(images),
         talos::cases(images),
+        interrupted::cases(images),
         race::cases(images),
         linux::cases(images),
         pods::cases(images),

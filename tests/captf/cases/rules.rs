@@ -132,7 +132,7 @@ const WRONG: &[(&str, &str, Edit)] = &[
     ("input/sensitive", "machine", Change("inputs.tf", "sensitive   = true", "sensitive   = false")),
     ("input/reserved", "machine", Add("more.tf", "variable \"captf_more\" {\n  default = 1\n}\n")),
     ("input/user-variable-default", "machine", Add("more.tf", "variable \"more\" {}\n")),
-    ("input/tags-unused", "machine", Change("main.tf", "var.captf_tags[\"captf.io/${tag}\"]", "tag")),
+    ("input/tags-unused", "machine", Change("main.tf", "var.captf_tags", "{}")),
     ("output/required", "machine", Change("outputs.tf", "\"interruptible\"", "\"spot\"")),
     ("output/health", "cluster", Change("outputs.tf", "\"health\"", "\"wellness\"")),
     ("output/reserved", "cluster", Add("more.tf", "output \"captf_more\" {\n  value = 1\n}\n")),

@@ -1,4 +1,4 @@
-//! `machine-talos` on simulated machines: a payload makes a node, once, whatever dies on the way.
+//! `machine-talos` on simulated machines: a payload makes a node, and the machine comes back clean.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -16,19 +16,13 @@ use crate::images::Images;
 use crate::kubernetes_rig::eventually;
 use crate::lab;
 use crate::object::{Object, Operation};
-use crate::process::signal;
 use crate::rig::{LONG, QUICK, Rig};
 use crate::secrets::Secrets;
 
 pub(crate) fn cases(images: &Arc<Images>) -> Vec<Trial> {
     let mut cases =
         with_every_client(images, "a_talos_machine_joins_by_its_payload_and_comes_back_clean", life);
-    cases.push(with_tofu(
-        images,
-        "a_job_that_is_told_to_stop_leaves_what_the_next_one_goes_on_with",
-        stopped,
-    ));
-    cases.push(with_tofu(images, "a_job_that_was_killed_costs_no_machine_and_no_second_payload", killed));
+    cases.push(with_tofu(images, "a_worker_is_reset_after_its_cluster_and_by_a_part_of_its_state", worker));
     cases.push(with_tofu(
         images,
         "no_machine_of_another_zone_is_taken_and_none_is_a_quick_error",
@@ -60,7 +54,7 @@ pub(super) fn park(rig: &mut Rig, machines: &[(&str, u8, &str)]) -> Result<(), F
 }
 
 /// What the cluster module would export, with a load balancer whose file is returned.
-fn exports(rig: &Rig) -> (Value, PathBuf) {
+pub(super) fn exports(rig: &Rig) -> (Value, PathBuf) {
     let file = rig.folder().join("haproxy.cfg");
     let exports = json!({
         "schema": "kontinuum.sh/captf-cluster/v1", "api_server_port": 6443, "zone_label": "zone",
@@ -71,7 +65,7 @@ fn exports(rig: &Rig) -> (Value, PathBuf) {
 }
 
 /// A control plane's machine of the cluster `demo`.
-fn control_plane<'a>(rig: &'a Rig, name: &str, payload: &str) -> Result<Object<'a>, Failed> {
+pub(super) fn control_plane<'a>(rig: &'a Rig, name: &str, payload: &str) -> Result<Object<'a>, Failed> {
     let mut machine = Object::machine(rig, "machine-talos", name, &json!({}))?;
     machine.set("bootstrap_data", json!(STANDARD.encode(payload)));
     machine.set("captf_cluster_outputs", exports(rig).0);
@@ -116,6 +110,7 @@ fn life(rig: &mut Rig) -> Result<(), Failed> {
     assert!(again.said().contains("0 added, 0 changed, 0 destroyed"), "{}", again.said());
     assert_eq!(machine.outputs()?, outputs);
     hides(&machine, &generated.control_plane)?;
+    assert_eq!(rig.inventory()?["b"]["claim_annotations"]["captf.io/cluster"], "demo");
 
     machine.job(Operation::Destroy)?.expect_code(0)?;
     let members = std::fs::read_to_string(&balancer)?;
@@ -164,7 +159,7 @@ fn hides(machine: &Object<'_>, payload: &str) -> Result<(), Failed> {
 }
 
 /// The stage of each machine.
-fn stages(rig: &Rig) -> Result<BTreeMap<String, String>, Failed> {
+pub(super) fn stages(rig: &Rig) -> Result<BTreeMap<String, String>, Failed> {
     let stage = |machine: Value| machine["stage"].as_str().unwrap_or_default().to_owned();
     Ok(rig.inventory()?.into_iter().map(|(name, machine)| (name, stage(machine))).collect())
 }
@@ -173,60 +168,30 @@ fn owned((name, stage): (&str, &str)) -> (String, String) {
     (name.to_owned(), stage.to_owned())
 }
 
-/// How often machines have begun to carry out a configuration.
-fn taken(rig: &Rig) -> Result<usize, Failed> {
-    let begins = |event: &&Value| event["event"] == "stage" && event["stage"] == "installing";
-    Ok(rig.simulator()?.events().iter().filter(begins).count())
-}
-
-fn stopped(rig: &mut Rig) -> Result<(), Failed> {
+/// A worker's payload has no key to its own machine.
+fn worker(rig: &mut Rig) -> Result<(), Failed> {
     park(rig, &[("a", 11, "hall"), ("b", 12, "hall")])?;
     let generated = Generated::new(rig, "demo", 11)?;
-    let machine = control_plane(rig, "demo-cp-1", &generated.control_plane)?;
-    for name in ["a", "b"] {
-        rig.wait(rig.simulator()?.command(&["fault", name, "hold", "--method", "ApplyConfiguration"]))?;
-    }
-    let running = machine.prepare(Operation::Apply)?.map_err(|failed| failed.said())?;
-    rig.simulator()?.event(LONG, |event| event["event"] == "held")?;
-    // The one signal that CAPTF sends, to the runtime alone.
-    rig.wait(signal(running.id()?, "TERM"))?;
-    let interrupted = rig.end(running, QUICK)?;
-    assert_ne!(interrupted.code, Some(0), "{}", interrupted.said());
-    went_on(rig, &machine)
-}
+    let first = control_plane(rig, "demo-cp-1", &generated.control_plane)?;
+    first.job(Operation::Apply)?.expect_code(0)?;
 
-fn killed(rig: &mut Rig) -> Result<(), Failed> {
-    park(rig, &[("a", 11, "hall"), ("b", 12, "hall")])?;
-    let generated = Generated::new(rig, "demo", 11)?;
-    let machine = control_plane(rig, "demo-cp-1", &generated.control_plane)?;
-    // The machine takes its payload, and nobody hears of it.
-    for name in ["a", "b"] {
-        let hold = ["fault", name, "hold", "--method", "ApplyConfiguration", "--reply"];
-        rig.wait(rig.simulator()?.command(&hold))?;
-    }
-    let running = machine.prepare(Operation::Apply)?.map_err(|failed| failed.said())?;
-    rig.simulator()?.event(LONG, |event| event["event"] == "held")?;
-    rig.wait(signal(running.id()?, "KILL"))?;
-    rig.end(running, QUICK)?;
-    // Of a pod that is killed nothing is left but what had been saved by then: here, nothing.
-    if machine.state().exists() {
-        std::fs::remove_file(machine.state())?;
-    }
-    went_on(rig, &machine)
-}
+    let mut worker = Object::machine(rig, "machine-talos", "demo-w-1", &json!({}))?;
+    worker.set("control_plane", json!(false));
+    worker.set("captf_cluster_outputs", json!({}));
+    let refused = worker.job(Operation::Apply)?.expect_code(1)?.said();
+    assert!(refused.contains("set the variable external_cluster_exports"), "{refused}");
+    worker.set_variable("external_cluster_exports", json!({ "load_balancers": {} }));
+    // The example's payload is none for Talos: the state has the claim, and no more.
+    worker.job(Operation::Apply)?.expect_code(1)?;
+    let partial = std::fs::read(worker.state())?;
+    worker.set("bootstrap_data", json!(STANDARD.encode(&generated.worker)));
+    worker.job(Operation::Apply)?.expect_code(0)?;
+    rig.simulator()?.event(LONG, |event| event["machine"] == "b" && event["mutual"] == true)?;
+    std::fs::write(worker.state(), partial)?;
 
-/// The next Job takes the same machine, which has had one payload when all is done.
-fn went_on(rig: &Rig, machine: &Object<'_>) -> Result<(), Failed> {
-    for name in ["a", "b"] {
-        rig.wait(rig.simulator()?.command(&["clear-faults", name]))?;
-    }
-    let next = machine.job(Operation::Apply)?.expect_code(0)?;
-    assert!(next.said().contains("0 destroyed"), "{}", next.said());
-    assert_eq!(taken(rig)?, 1, "a payload is delivered once");
-    assert_eq!(stages(rig)?.values().filter(|stage| *stage == "Free").count(), 1, "one machine is enough");
-    machine.outputs()?;
-    machine.job(Operation::Destroy)?.expect_code(0)?;
-    assert_eq!(stages(rig)?.values().filter(|stage| *stage == "Free").count(), 2);
+    first.job(Operation::Destroy)?.expect_code(0)?;
+    worker.job(Operation::Destroy)?.expect_code(0)?;
+    assert_eq!(stages(rig)?, BTreeMap::from([("a", "Free"), ("b", "Free")].map(owned)));
     Ok(())
 }
 
@@ -247,10 +212,17 @@ fn another_zone(rig: &mut Rig) -> Result<(), Failed> {
 fn dead(rig: &mut Rig) -> Result<(), Failed> {
     park(rig, &[("a", 11, "hall")])?;
     let generated = Generated::new(rig, "demo", 11)?;
-    let machine = control_plane(rig, "demo-cp-1", &generated.control_plane)?;
+    let mut machine = control_plane(rig, "demo-cp-1", &generated.control_plane)?;
+    machine.set_variable("timeouts", json!({ "reset": "3s" }));
+    machine.set_variable("reset", json!({ "on_failure": "fail" }));
     machine.job(Operation::Apply)?.expect_code(0)?;
-    // The machine is dead, and so is its load balancer.
+    // The machine is dead.
     rig.wait(rig.simulator()?.command(&["power", "off", "a"]))?;
+    let refused = machine.job(Operation::Destroy)?.expect_code(1)?.said();
+    assert!(refused.contains("It keeps its claim and its payload"), "{refused}");
+    machine.set_variable("reset", json!({}));
+    machine.job(Operation::Apply)?.expect_code(0)?;
+    // So is its load balancer.
     std::fs::remove_file(exports(rig).1)?;
     machine.job(Operation::Refresh)?.expect_code(0)?;
     assert_eq!(machine.outputs()?["health"]["healthy"], false);
