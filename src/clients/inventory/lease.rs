@@ -381,6 +381,20 @@ mod tests {
         move || start.checked_add(SignedDuration::try_from(began.elapsed()).unwrap()).unwrap()
     }
 
+    #[tokio::test]
+    async fn a_lease_is_swept_a_day_after_its_end_and_no_sooner() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("inventory.db");
+        let inventory = Inventory::new(Location::choose(path.to_str(), &Environment::default()).unwrap());
+        for (what, hours) in [("hung", 23), ("abandoned", 25)] {
+            let then = || Timestamp::now() - SignedDuration::from_hours(hours);
+            Elsewhere::on("another").acquire(&inventory, what, &then).await.unwrap();
+        }
+        Lease::sweep(&inventory).await.unwrap();
+        let left = inventory.list::<LeaseRecord>().await.unwrap();
+        assert_eq!(left.iter().map(|lease| lease.name.as_str()).collect::<Vec<_>>(), ["hung"]);
+    }
+
     #[tokio::test(start_paused = true)]
     async fn a_holder_elsewhere_that_died_is_waited_out_and_one_that_lives_is_named() {
         let folder = tempfile::tempdir().unwrap();

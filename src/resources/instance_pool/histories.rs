@@ -54,7 +54,7 @@ fn whatever_dies_and_whoever_else_is_at_work_the_promises_hold() {
 
 /// The same in a namespace of a real cluster.
 #[test]
-#[ignore = "takes an hour: make test-faults"]
+#[ignore = "takes minutes: make test-faults"]
 fn the_promises_hold_in_a_namespace_too() {
     let network = Runtime::new().unwrap();
     let (rig, namespace) = network.block_on(async {

@@ -34,8 +34,11 @@ pub(super) struct Turns {
     last: Mutex<Option<LeaseRecord>>,
 }
 
+/// When histories begin, in seconds since 1970: pools, which go by the real clock, take none of these leases for abandoned.
+const BEGINNING: i64 = 10_000_000_000;
+
 fn shown(seconds: i64) -> Timestamp {
-    Timestamp::from_second(seconds).expect("a time")
+    Timestamp::from_second(BEGINNING + seconds).expect("a time")
 }
 
 impl Turns {
@@ -83,7 +86,7 @@ impl Turns {
         if holder == who {
             return Ok(());
         }
-        let silent = self.now() - (before.renewed.as_second() - self.ahead(holder));
+        let silent = self.now() - (before.renewed.as_second() - BEGINNING - self.ahead(holder));
         match now {
             None => Err(format!("{who} gave back the lease of {holder}")),
             Some(_) if silent < SAFE => {

@@ -1,6 +1,7 @@
 //! Disturbing an operation at some of its acts, one after the other, and going on after each.
 
 use std::collections::BTreeSet;
+use std::net::TcpStream;
 use std::time::Instant;
 
 use libtest_mimic::Failed;
@@ -8,7 +9,8 @@ use libtest_mimic::Failed;
 use super::acts::{Act, Witness};
 use super::bench::{Bench, LOOK, Position, expect};
 use super::cell::Disturbance;
-use super::operations::{Operation, State};
+use super::operations::{Operation, State, host};
+use super::world::kubectl;
 use crate::cluster::RESOURCE;
 use crate::process::{Ended, Running};
 use crate::rig::{LONG, QUICK};
@@ -57,7 +59,26 @@ impl Bench<'_> {
                 return self.arrived(relay.operation, since);
             }
             self.pass_over_seen(relay, since)?;
+            if (relay.operation.to, relay.disturbance) == (State::TakenOver, Disturbance::Reboot) {
+                self.wait_until_back()?;
+            }
         }
+    }
+
+    /// Waits for all machines and the API server: a plan, of which an import is a part, waits for none of them.
+    fn wait_until_back(&self) -> Result<(), Failed> {
+        let kubeconfig = std::fs::read_to_string(self.rig.folder().join("kubeconfig"))?;
+        let listens = |machine: &String| {
+            TcpStream::connect_timeout(&(self.rig.address(host(machine)), 50000).into(), QUICK).is_ok()
+        };
+        let deadline = Instant::now() + LONG;
+        while !self.course.machines().iter().all(listens)
+            || kubectl(self.rig, &kubeconfig, &["get", "--raw=/readyz"]).is_err()
+        {
+            expect(Instant::now() < deadline, || "the machines did not come back".to_owned())?;
+            self.pause(LOOK * 100);
+        }
+        Ok(())
     }
 
     /// Runs the client once.
