@@ -192,6 +192,9 @@ impl Resource for TalosClusters {
         let (machines, newcomers): (Vec<_>, Vec<_>) =
             machines.into_iter().partition(|machine| stored.body.members.contains_key(&machine.member.uid));
         note_drift(clients, &what, &parsed, &stored, (&machines, &newcomers), operation).await;
+        if !is_open {
+            note_departures(&prior, &stored.body, operation);
+        }
         let known = is_open.then(|| prior.members.clone());
         let shown = prior.shown(&stored, &machines);
         let shown = Cluster { members: known.unwrap_or(shown.members), ..shown };
@@ -368,6 +371,16 @@ async fn note_drift(
     }
     let drift = (!mendable.is_empty()).then(|| mendable.join("; "));
     Private { drift, runs: versions.common, ..private }.keep(operation);
+}
+
+/// Makes the next plan an update where a machine has left since the state was written. Its pool may take the same machine again in
+/// that apply, and then nothing that the cluster is given differs.
+fn note_departures(prior: &Cluster, record: &ClusterRecord, operation: &Operation<Clients>) {
+    let mut private = Private::of(operation);
+    let left = prior.remembered_members().into_iter().find(|(uid, _)| !record.members.contains_key(uid));
+    private.drift =
+        private.drift.or_else(|| left.map(|(_, member)| format!("machine {} has left", member.name)));
+    private.keep(operation);
 }
 
 /// What a failed update may show: conditions as they were seen, all else as it was.
