@@ -38,6 +38,8 @@ struct Kept {
     hold: Hold,
     /// The acts that wait now.
     held: Vec<Act>,
+    /// The ids of requests that were dropped. The API server asks again whether it may carry them out.
+    dropped: Vec<Value>,
 }
 
 #[derive(Default)]
@@ -154,11 +156,15 @@ impl Log {
 async fn answer(log: Arc<Log>, body: Bytes) -> Answered {
     let mut let_go = log.let_go.subscribe();
     let events: Value = serde_json::from_slice(&body).unwrap_or_default();
+    let id = &events["items"][0]["auditID"];
+    if log.kept().dropped.contains(id) {
+        return (StatusCode::FORBIDDEN, Bytes::from_static(b"{}"));
+    }
     // Each is noted, also behind one that is held.
     let held = events["items"].as_array().into_iter().flatten().filter(|event| log.note(event)).count() > 0;
     // The sender lives as long as the log.
     let goes_on = !held || (let_go.changed().await.is_ok() && let_go.borrow().1);
-    // The API server tries other codes again.
+    log.kept().dropped.extend((!goes_on).then(|| id.clone()));
     let status = if goes_on { StatusCode::OK } else { StatusCode::FORBIDDEN };
     (status, Bytes::from_static(b"{}"))
 }

@@ -43,7 +43,7 @@ const QUESTIONS: [&str; 18] = [
 const TIDY: Duration = Duration::from_secs(60);
 
 /// The pause between two looks at what comes about by itself.
-pub(crate) const LOOK: Duration = Duration::from_millis(15);
+pub(crate) const LOOK: Duration = Duration::from_millis(30);
 
 /// Where the witnesses' logs stood.
 #[derive(Clone, Copy, Debug)]
@@ -233,7 +233,7 @@ impl<'a> Bench<'a> {
             expect(Instant::now() < deadline, || {
                 format!("another world than after an undisturbed operation:\n{differs}")
             })?;
-            self.pause(LOOK * 100);
+            self.pause(LOOK * 50);
         }
     }
 

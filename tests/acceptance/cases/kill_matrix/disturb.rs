@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::net::TcpStream;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use libtest_mimic::Failed;
 
@@ -14,6 +14,10 @@ use super::world::kubectl;
 use crate::cluster::RESOURCE;
 use crate::process::{Ended, Running};
 use crate::rig::{LONG, QUICK};
+
+/// How long the next act may take. An API server that died before it had established a definition does that only when it goes
+/// through all of them again, five minutes after its start (Kubernetes 1.36).
+const PATIENCE: Duration = Duration::from_secs(600);
 
 /// One way through an operation, on which the same thing happens at each of some acts.
 pub(crate) struct Relay {
@@ -76,7 +80,7 @@ impl Bench<'_> {
             || kubectl(self.rig, &kubeconfig, &["get", "--raw=/readyz"]).is_err()
         {
             expect(Instant::now() < deadline, || "the machines did not come back".to_owned())?;
-            self.pause(LOOK * 100);
+            self.pause(LOOK * 50);
         }
         Ok(())
     }
@@ -98,7 +102,6 @@ impl Bench<'_> {
             self.strike(relay, armed, &client, &providers)?;
             self.let_go(relay.disturbance.is_before())?;
             if relay.disturbance.is_deadly() {
-                self.see_end(&providers)?;
                 break;
             }
             self.pass_over_seen(relay, since)?;
@@ -122,7 +125,7 @@ impl Bench<'_> {
 
     /// Waits for an awaited act; false when the client ends without one.
     fn wait_for_act(&self, relay: &mut Relay, armed: Position, client: &mut Running) -> Result<bool, Failed> {
-        let deadline = Instant::now() + LONG;
+        let deadline = Instant::now() + PATIENCE;
         loop {
             self.pause(LOOK);
             if relay.away_until.is_some_and(|until| Instant::now() >= until) {
@@ -137,7 +140,7 @@ impl Bench<'_> {
                 return Ok(false);
             }
             expect(Instant::now() < deadline, || {
-                format!("the client neither ended nor went on within {LONG:?}")
+                format!("the client neither ended nor went on within {PATIENCE:?}")
             })?;
         }
     }
@@ -145,6 +148,9 @@ impl Bench<'_> {
     /// Goes back to where an interrupted operation came from.
     fn give_up(&mut self, operation: Operation, since: Position) -> Result<(), Failed> {
         let back = Operation { from: operation.to, to: operation.from, ..operation };
+        // A cluster that is gone by now is followed by another one.
+        let is_gone = self.seen(since)?.iter().any(|seen| seen.what == "TalosCluster lab deleted");
+        let since = if is_gone { self.position()? } else { since };
         self.prepare(back)?;
         let ended = self.run(back)?;
         if back.to == State::Nothing {

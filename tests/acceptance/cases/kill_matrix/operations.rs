@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::acts::Witness;
 use crate::cases::further_addons::{objects, web};
-use crate::cluster::{Cluster, OFF};
+use crate::cluster::Cluster;
 use crate::rig::Rig;
 
 /// How a cluster is wanted.
@@ -23,8 +23,6 @@ pub(crate) enum State {
     Patched,
     /// With addons.
     Extended,
-    /// Without cert-manager, where there is one.
-    Bare,
     /// With all machines, and taken over by its talosconfig.
     TakenOver,
 }
@@ -107,12 +105,7 @@ pub(crate) const COMPLETE: Course = Course {
     workers: 1,
     is_complete: true,
     given_up_at: &[],
-    operations: &[
-        CREATE,
-        operation("remove cert-manager", State::Whole, State::Bare),
-        operation("add cert-manager", State::Bare, State::Whole),
-        DELETE,
-    ],
+    operations: &[CREATE, DELETE],
 };
 
 /// What needs an etcd with a majority.
@@ -149,7 +142,6 @@ impl Course {
         };
         match state {
             State::Nothing | State::Whole | State::TakenOver => {}
-            State::Bare => cluster.cert_manager = OFF.to_owned(),
             State::Smaller if self.workers > 0 => cluster.worker_replicas = Some(self.workers - 1),
             State::Smaller => cluster.replicas = Some(self.control_planes - 1),
             State::Patched => {

@@ -124,7 +124,12 @@ impl Bench<'_> {
                 self.signal(&self.api_servers()?, "STOP");
                 relay.away_until = Some(Instant::now() + AWAY);
             }
-            Disturbance::ClientKilled => self.signal(client.id().ok().as_slice(), "KILL"),
+            Disturbance::ClientKilled => {
+                self.signal(client.id().ok().as_slice(), "KILL");
+                // It has to end by itself, though what it asked for is held still.
+                self.signal(providers, "CONT");
+                self.see_end(providers)?;
+            }
         }
         Ok(())
     }
@@ -148,8 +153,7 @@ impl Bench<'_> {
     }
 
     /// Waits for the end of providers that were killed, or whose client was.
-    pub(crate) fn see_end(&self, providers: &[u32]) -> Result<(), Failed> {
-        self.signal(providers, "CONT");
+    fn see_end(&self, providers: &[u32]) -> Result<(), Failed> {
         providers.iter().try_for_each(|provider| ended(self.rig, *provider))
     }
 
