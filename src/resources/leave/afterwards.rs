@@ -10,9 +10,11 @@ use super::super::itself;
 use super::super::report::{inventory_failed, stopped};
 use super::{DIAL, LOOK, SILENT, reset};
 use crate::clients::inventory::{Inventory, InventoryError, Stored};
+use crate::clients::kubernetes;
 use crate::clients::talos::{Admin, Credentials, Stage};
 use crate::domain::leftover::{DataPolicy, leftovers};
 use crate::domain::machine::Facts;
+use crate::domain::names::Uid;
 use crate::domain::record::{ClusterRecord, InstanceRecord, Work};
 use crate::plugin::{Diagnostics, Operation};
 
@@ -20,7 +22,6 @@ use crate::plugin::{Diagnostics, Operation};
 const TELL_AGAIN: Duration = Duration::from_secs(10);
 
 /// A machine that is out of its cluster, fenced, and not yet seen clean.
-#[derive(Debug)]
 pub(in super::super) struct Left {
     pub(super) machine: Stored<InstanceRecord>,
     pub(super) credentials: Credentials,
@@ -28,6 +29,24 @@ pub(in super::super) struct Left {
     /// Whether it was told to reset itself: it did not answer otherwise.
     pub(super) told: bool,
     pub(super) left_behind: String,
+    pub(super) node: Option<FormerNode>,
+}
+
+/// A node whose object was deleted, and the API server that did it.
+pub(super) struct FormerNode {
+    pub(super) client: kubernetes::Client,
+    pub(super) name: String,
+}
+
+impl FormerNode {
+    /// Deletes it once more where it is back: a machine that boots before its reset takes effect registers again.
+    async fn stays_deleted(&self, machine: &Uid) -> Result<(), kubernetes::Error> {
+        let node = self.client.node(&self.name).await?;
+        match node.filter(|node| node.provider_id.as_ref().is_none_or(|id| *id == machine.provider_id())) {
+            Some(node) => self.client.delete_node(&self.name, Some(&node.uid)).await,
+            None => Ok(()),
+        }
+    }
 }
 
 impl Left {
@@ -42,7 +61,15 @@ impl Left {
         let inventory = &clients.inventory;
         let until = if self.told { deadline } else { deadline.min(Instant::now() + SILENT) };
         match seen_clean(&self.machine.body, &self.credentials, self.data, until, operation.stop()).await {
-            Some(facts) => free(inventory, what, &self.machine, &facts, operation).await,
+            Some(facts) => {
+                if let Some(node) = &self.node
+                    && let Err(error) = node.stays_deleted(&self.machine.uid).await
+                {
+                    // That API server may have left since, too.
+                    tracing::warn!(%error, node = node.name, "Failed to see that a deleted node has not come back");
+                }
+                free(inventory, what, &self.machine, &facts, operation).await
+            }
             None if operation.stop().is_cancelled() => Err(stopped(what).into()),
             None => fence(inventory, what, &self.machine, &self.left_behind, operation).await,
         }
@@ -230,7 +257,7 @@ pub(in super::super) async fn retained(
 mod tests {
     use super::super::super::testing;
     use super::*;
-    use crate::domain::names::{Address, Uid};
+    use crate::domain::names::Address;
 
     #[tokio::test]
     async fn a_machine_that_another_cluster_has_taken_meanwhile_is_neither_fenced_nor_freed() {

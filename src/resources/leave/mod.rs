@@ -31,7 +31,7 @@ use crate::domain::membership::given_up_by;
 use crate::domain::names::{Endpoint, Uid};
 use crate::domain::record::{ClusterRecord, InstanceRecord, PoolRecord, Work};
 use crate::plugin::{Diagnostics, Operation};
-use afterwards::Left;
+use afterwards::{FormerNode, Left};
 pub(super) use afterwards::{fence, free, retained, seen_clean, stays_up};
 pub(super) use nodes::{nodes_of, note, uncordon};
 pub(super) use queue::{Window, one_by_one};
@@ -257,7 +257,7 @@ pub(super) async fn out_of_cluster(
     let others = etcd::other_control_planes(inventory, what, &record, Some(&machine.uid), &access).await?;
     let own = own.ok();
     let mut leaving = Leaving { what, machine, own, is_reset, record: &record, access: &access, others };
-    leaving.leave(inventory, data, deadline, operation).await?;
+    let node = leaving.leave(inventory, data, deadline, operation).await?;
     let told = leaving.own.is_some();
     let left_behind = format!("the configuration, the keys and the data of cluster {:?}", record.name);
     inventory
@@ -271,7 +271,7 @@ pub(super) async fn out_of_cluster(
         .await
         .map_err(failed)?;
     let machine = fenced.unwrap_or_else(|| machine.clone());
-    Ok(Some(Left { machine, credentials: access.talos, data, told, left_behind }))
+    Ok(Some(Left { machine, credentials: access.talos, data, told, left_behind, node }))
 }
 
 /// A machine that leaves, and who can help.
@@ -296,7 +296,7 @@ impl Leaving<'_> {
         data: DataPolicy,
         deadline: Instant,
         operation: &Operation<Clients>,
-    ) -> Result<(), Diagnostics> {
+    ) -> Result<Option<FormerNode>, Diagnostics> {
         let (what, machine) = (self.what, self.machine);
         let hostname = &self.registered_name().await;
         let in_etcd = self.leaves_etcd();
@@ -346,7 +346,7 @@ impl Leaving<'_> {
                 )
             })?;
         }
-        Ok(())
+        Ok(client.map(|client| FormerNode { client, name: hostname.clone() }))
     }
 }
 
