@@ -89,8 +89,8 @@ impl Drop for Hosts {
 }
 
 fn end(mut host: Child) -> Outcome {
-    let group = format!("-{}", host.id());
-    run(Command::new("kill").args(["-s", "KILL", "--", &group]))?;
+    // The shell's own: the program takes a group with a low number, as there are in a new world, for a signal.
+    run(Command::new("bash").args(["-c", &format!("kill -s KILL -- -{}", host.id())]))?;
     host.wait()?;
     Ok(())
 }

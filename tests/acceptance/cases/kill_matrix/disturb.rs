@@ -63,13 +63,13 @@ impl Bench<'_> {
                 return self.arrived(relay.operation, since);
             }
             self.pass_over_seen(relay, since)?;
-            if (relay.operation.to, relay.disturbance) == (State::TakenOver, Disturbance::Reboot) {
+            if relay.disturbance == Disturbance::Reboot && relay.operation.from != State::Nothing {
                 self.wait_until_back()?;
             }
         }
     }
 
-    /// Waits for all machines and the API server: a plan, of which an import is a part, waits for none of them.
+    /// Waits for all machines and the API server: without them, an import and the leaving of a control plane are refused.
     fn wait_until_back(&self) -> Result<(), Failed> {
         let kubeconfig = std::fs::read_to_string(self.rig.folder().join("kubeconfig"))?;
         let listens = |machine: &String| {
