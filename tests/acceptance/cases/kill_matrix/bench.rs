@@ -234,6 +234,10 @@ impl<'a> Bench<'a> {
                 format!("another world than after an undisturbed operation:\n{differs}")
             })?;
             self.pause(LOOK * 50);
+            // Where whoever waited for a machine's reset died, it is the next refresh that sees it clean.
+            if differs.contains(".work.Fenced.") {
+                self.rig.plan(&[])?.expect_code(0)?;
+            }
         }
     }
 
