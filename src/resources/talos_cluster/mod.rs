@@ -343,7 +343,7 @@ async fn note_drift(
             "a cluster was destroyed in part",
             format!(
                 "{what}: its destruction began and did not end. Destroy it again, or apply it: machines that were reset are \
-                 configured anew, as long as a control plane was left."
+                 configured anew, as long as more than half of its control planes were left."
             ),
         )]);
         mendable.push("its destruction began and did not end".to_owned());

@@ -80,6 +80,8 @@ impl Disturbance {
     fn fits(self, course: &Course, operation: &Operation, act: &Act) -> bool {
         match self {
             Self::KilledBefore | Self::KilledAfter | Self::ClientKilled => true,
+            // Control planes are reset together, and etcd's majority goes with them.
+            Self::GivenUp if operation.to == State::Nothing && course.control_planes > 1 => false,
             // What was lost does not come back by giving up.
             Self::GivenUp => {
                 course.given_up_at.contains(&act.witness)

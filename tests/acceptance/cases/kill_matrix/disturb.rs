@@ -172,7 +172,10 @@ impl Bench<'_> {
             self.run(operation)?.expect_code(0)?;
             return self.arrived(operation, since);
         }
-        ended.expect_code(0)?;
+        if ended.expect_code(0)?.said().contains("No changes.") {
+            // Nobody had a reason to take the dead holder's over.
+            self.revisions.forget_lease()?;
+        }
         self.arrived(back, since)
     }
 }

@@ -102,6 +102,13 @@ impl Revisions {
         self.forget_where("kind IN ('Instance', 'InstancePool') AND NOT coalesce(body ->> 'acknowledged', 0)")
     }
 
+    /// Loses the lease on a cluster that lives.
+    pub(crate) fn forget_lease(&self) -> Result<(), Failed> {
+        self.forget_where(
+            "kind = 'Lease' AND instr(name, (SELECT uid FROM record WHERE kind = 'TalosCluster'))",
+        )
+    }
+
     fn forget_where(&self, meant: &str) -> Result<(), Failed> {
         let so_far = self.count()?;
         self.connection.execute(&format!("DELETE FROM record WHERE {meant}"), [])?;
