@@ -94,7 +94,7 @@ fn pool_name(state: usize) -> String {
     format!("pool-{state}")
 }
 
-/// The record of a name: the saved one, or one that is made or taken over. None where another state has one.
+/// The record of a name: the saved one, or one that is made or taken over. None where it went meanwhile.
 async fn there<B: Owned>(
     inventory: &Inventory,
     park: &Park,
@@ -110,8 +110,11 @@ async fn there<B: Owned>(
     }
     match begin(inventory, name, name, fresh, |found| Ok(found.clone())).await {
         Ok(stored) => Ok(Some(stored.uid)),
-        // An apply of the same state that nobody waits for any more was faster.
-        Err(_) => Ok(None),
+        // A run of the same state that nobody waits for any more was faster, or wrote an older state over the one that showed it.
+        // It is imported, as the error says.
+        Err(_) => {
+            Ok(inventory.find::<B>(name).await.map_err(|error| error.to_string())?.map(|found| found.uid))
+        }
     }
 }
 

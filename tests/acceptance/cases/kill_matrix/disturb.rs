@@ -172,9 +172,9 @@ impl Bench<'_> {
             self.run(operation)?.expect_code(0)?;
             return self.arrived(operation, since);
         }
-        if ended.expect_code(0)?.said().contains("No changes.") {
+        if ended.expect_code(0)?.said().contains("No changes.") || is_gone {
             // Nobody had a reason to take the dead holder's over.
-            self.revisions.forget_lease()?;
+            self.revisions.forget_leases()?;
         }
         self.arrived(back, since)
     }

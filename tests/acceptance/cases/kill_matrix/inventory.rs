@@ -102,11 +102,9 @@ impl Revisions {
         self.forget_where("kind IN ('Instance', 'InstancePool') AND NOT coalesce(body ->> 'acknowledged', 0)")
     }
 
-    /// Loses the lease on a cluster that lives.
-    pub(crate) fn forget_lease(&self) -> Result<(), Failed> {
-        self.forget_where(
-            "kind = 'Lease' AND instr(name, (SELECT uid FROM record WHERE kind = 'TalosCluster'))",
-        )
+    /// Loses all leases.
+    pub(crate) fn forget_leases(&self) -> Result<(), Failed> {
+        self.forget_where("kind = 'Lease'")
     }
 
     fn forget_where(&self, meant: &str) -> Result<(), Failed> {
