@@ -39,10 +39,12 @@ pub(crate) fn cases(images: &Arc<Images>) -> Vec<Trial> {
     cases
 }
 
-/// How often machines have begun to carry out a configuration.
+/// How often machines have accepted a configuration.
 fn taken(rig: &Rig) -> Result<usize, Failed> {
-    let begins = |event: &&Value| event["event"] == "stage" && event["stage"] == "installing";
-    Ok(rig.simulator()?.events().iter().filter(begins).count())
+    let accepts = |event: &&Value| {
+        event["method"] == "machine.MachineService/ApplyConfiguration" && event["code"] == "OK"
+    };
+    Ok(rig.simulator()?.events().iter().filter(accepts).count())
 }
 
 fn stopped(rig: &mut Rig) -> Result<(), Failed> {
