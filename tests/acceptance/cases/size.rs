@@ -101,7 +101,7 @@ pub(super) fn replaced(rig: &Rig, cluster: &Cluster) -> Result<(), Failed> {
     // With one dead, no other one may go.
     power(rig, "off", "cp-3")?;
     let refused = replace(rig, &["cp-2"])?.expect_code(1)?.said();
-    assert!(refused.contains("etcd would lose its majority, since 1 of 2 other members answer"), "{refused}");
+    assert!(refused.contains("etcd would lose its majority, since 1 of 2 other members see"), "{refused}");
     assert_eq!(requests(rig, "Bootstrap")?, 1, "one etcd cluster, ever");
 
     // It is to be found by whoever destroys the cluster.
