@@ -75,8 +75,13 @@ fn one_and_one(rig: &mut Rig) -> Result<(), Failed> {
 /// What a cluster of so many nodes shows after the apply that made it.
 fn first_ready(rig: &Rig, nodes: usize) -> Result<(), Failed> {
     settled(rig)?;
+    // Cilium may be healthy before all control planes are: then these two reasons come again, in turn.
+    let mut logged = logged_conditions(rig);
+    while logged.get(2).is_some_and(|next| logged[..2].contains(next)) {
+        logged.remove(2);
+    }
     assert_eq!(
-        logged_conditions(rig),
+        logged,
         [
             "ControlPlaneReady=False/Bootstrapping",
             "ControlPlaneReady=False/AddonNotHealthy",
