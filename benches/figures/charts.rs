@@ -58,6 +58,8 @@ fn render(name: &str, chart: &Path) -> Result<Duration, String> {
         std::fs::read(chart).map_err(|error| format!("{}: {error}; run `make lab`", chart.display()))?;
     let start = Instant::now();
     let chart = helm::Chart::from_archive(&bytes).map_err(|error| error.to_string())?;
+    // As the provider does with each chart that it fetches.
+    std::hint::black_box(chart.missing_schemas());
     let release = helm::Release {
         name: name.to_owned(),
         namespace: "default".to_owned(),

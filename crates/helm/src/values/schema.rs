@@ -56,6 +56,7 @@ impl Chart {
     pub fn missing_schemas(&self) -> BTreeSet<String> {
         fn collect(chart: &Chart, schemas: &Schemas, missing: &mut BTreeSet<String>) {
             if let Some(schema) = &chart.schema
+                && serde_json::from_slice(schema).is_ok_and(|schema| may_refer_outside(&schema))
                 && let Err(Unusable::Missing(urls)) = compile(schema, schemas)
             {
                 missing.extend(urls);
@@ -155,13 +156,27 @@ fn draft(url: &str) -> Option<&'static str> {
     DRAFTS.into_iter().find(|draft| [place(draft), "json-schema.org/schema"].contains(&place(url)))
 }
 
+/// Whether a schema has to be compiled to learn what it lacks. That takes a quarter of a rendering, and few name any other.
+fn may_refer_outside(schema: &Json) -> bool {
+    let leads_out = |(key, part): (&String, &Json)| match (key.as_str(), part.as_str()) {
+        ("$schema" | "$ref" | "$dynamicRef" | "$recursiveRef", Some(url)) => {
+            !url.starts_with('#') && draft(url).is_none()
+        }
+        _ => may_refer_outside(part),
+    };
+    schema.as_object().is_some_and(|entries| entries.iter().any(leads_out))
+        || schema.as_array().is_some_and(|parts| parts.iter().any(may_refer_outside))
+}
+
 /// Has each part count its steps, and name drafts as the library knows them.
 fn prepare(schema: &mut Json, keys_are_names: bool) {
     if let Json::Object(entries) = schema {
         for (key, part) in entries.iter_mut() {
             if keys_are_names {
                 prepare(part, false);
-            } else if let ("$schema" | "$ref", Some(draft)) = (key.as_str(), part.as_str().and_then(draft)) {
+            } else if matches!(key.as_str(), "$schema" | "$ref")
+                && let Some(draft) = part.as_str().and_then(draft)
+            {
                 *part = draft.into();
             } else if !DATA.contains(&key.as_str()) {
                 prepare(part, NAMED.contains(&key.as_str()));
@@ -297,6 +312,13 @@ mod tests {
         for other in ["/$defs", "/properties", "/properties/enum/properties", "/default"] {
             assert!(!counted(other), "{other}");
         }
+    }
+
+    #[test]
+    fn only_a_schema_that_names_another_is_compiled_to_learn_what_it_lacks() {
+        assert!(!may_refer_outside(&json!({"$schema": DRAFTS[2], "items": {"$ref": "#/definitions/a"}})));
+        assert!(may_refer_outside(&json!({"$schema": "https://example.com/own-draft"})));
+        assert!(may_refer_outside(&json!({"properties": {"$ref": {"anyOf": [{"$ref": "other.json"}]}}})));
     }
 
     #[test]
