@@ -10,6 +10,9 @@ use super::session::Session;
 /// The prefixes by which Talos names user, raw and swap volumes.
 const USER_VOLUMES: [&str; 3] = ["u-", "r-", "s-"];
 
+/// Transports of disks that are attached over a network, as Talos names them: persistent volumes, which outlive any machine.
+const REMOTE: [&str; 2] = ["iscsi", "fc"];
+
 /// What a reset wipes of its users' data.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct UserData {
@@ -55,7 +58,8 @@ fn user_data(
         volumes.iter().filter(|(id, volume)| is_meant(id, volume)).map(|(id, _)| id.clone()).collect();
     let holds_data = |name: &str, disk: &DiskSpec| {
         let writable = !disk.transport.is_empty() && !disk.cdrom && !disk.readonly;
-        writable && disk.dev_path != system && is_data(name, contents)
+        let is_own = !REMOTE.contains(&disk.transport.as_str());
+        writable && is_own && disk.dev_path != system && is_data(name, contents)
     };
     let disks = disks.iter().filter(|(name, disk)| holds_data(name, disk));
     UserData { volumes, disks: disks.map(|(_, disk)| disk.dev_path.clone()).collect() }
@@ -99,6 +103,7 @@ mod tests {
             disk("sdb", "sata"),
             disk("sdc", "sata"),
             disk("sdd", "usb"),
+            disk("sde", "iscsi"),
             disk("loop0", ""),
         ];
         let contents = [
@@ -108,6 +113,7 @@ mod tests {
             content("sdb1", "sdb", "xfs"),
             content("sdc", "", ""),
             content("sdd", "", "iso9660"),
+            content("sde", "", "ext4"),
             content("loop0", "", "squashfs"),
         ];
         let volumes = [
@@ -121,7 +127,7 @@ mod tests {
         assert_eq!(
             found.disks,
             ["/dev/sdb"],
-            "an empty disk, and the stick that it was installed from, stay"
+            "an empty disk, the stick that it was installed from, and a volume of a storage server stay"
         );
     }
 }

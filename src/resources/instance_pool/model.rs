@@ -121,7 +121,7 @@ impl Model for Pool {
             optional(
                 "wipe_user_volumes",
                 "Whether a reset wipes the volumes that Talos keeps for its users too, and every other disk with something \
-                 on it. Otherwise they are left, and named in a warning. Default: `false`.",
+                 on it, but for those attached by iSCSI or Fibre Channel. Otherwise they are left, and named in a warning. Default: `false`.",
             )
             .default_value(false),
             &mut self.wipe_user_volumes,
