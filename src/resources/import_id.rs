@@ -13,8 +13,8 @@ pub(super) struct ImportId {
     given: BTreeMap<String, String>,
 }
 
-/// No path is longer; a longer text is a file's content.
-const LONGEST: usize = 4096;
+/// A longer text is taken for a file's content: the shortest talosconfig has about 2,000 characters in base64.
+const LONGEST: usize = 1024;
 
 impl ImportId {
     /// Reads the id of an import of `resource`, of which `example` shows the whole form.
@@ -119,6 +119,7 @@ mod tests {
             ("a?address=", "address is empty"),
             ("a?address=%4", "address has a % that is no code"),
             ("a?talosconfig=context: c\ncontexts: hunter2", "talosconfig is no path but a content"),
+            (&format!("a?talosconfig={}", "hunter2".repeat(250)), "talosconfig is no path but a content"),
         ] {
             let said = parse(id).unwrap_err().to_string();
             assert!(said.contains(why) && said.contains("NAME?address=IP&talosconfig=PATH"), "{said}");
