@@ -44,6 +44,7 @@ impl Pace {
                 | Waiting::Clock { .. }
                 | Waiting::Endpoint { .. }
                 | Waiting::EtcdUnknown { .. }
+                | Waiting::EtcdMajority { .. }
                 | Waiting::EtcdJoin { .. }
                 | Waiting::ApiServer { .. }
         );

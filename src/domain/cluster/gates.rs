@@ -243,7 +243,7 @@ fn configuration_step(spec: &Spec, seen: &Observed, member: &Member) -> Option<S
             ),
             "Reset it so that it is installed anew, upgrade it with talosctl, or set talos_version to what it runs.",
         ))),
-        Stage::Running(running) if !running.configuration_current && is_up(running) => {
+        Stage::Running(running) if !running.configuration_current && running.is_up() => {
             Some(Step::Act(vec![Action::Reconfigure(member.uid.clone())]))
         }
         Stage::Running(_) | Stage::Installing { .. } | Stage::ClockOff { .. } | Stage::Unreachable { .. } => {
@@ -270,10 +270,6 @@ fn older(spec: &Spec, running: &Running) -> bool {
     running.version < spec.talos_version && running.stage != "installing" && running.stage != "rebooting"
 }
 
-fn is_up(running: &Running) -> bool {
-    matches!(running.stage.as_str(), "booting" | "running")
-}
-
 /// What is missing until a machine is up with its configuration.
 pub(super) fn waiting_to_run(seen: &Observed, member: &Member) -> Option<Waiting> {
     let name = member.name.clone();
@@ -281,7 +277,7 @@ pub(super) fn waiting_to_run(seen: &Observed, member: &Member) -> Option<Waiting
         return Some(Waiting::Silent { name, why: "it was not looked at yet".to_owned() });
     };
     match stage {
-        Stage::Running(running) if !is_up(running) => {
+        Stage::Running(running) if !running.is_up() => {
             Some(Waiting::Stage { name, stage: running.stage.clone() })
         }
         Stage::Running(running) if running.time_in_sync == Some(false) => Some(Waiting::TimeSync { name }),
@@ -317,7 +313,7 @@ fn bootstrapped(spec: &Spec, seen: &Observed) -> Option<Step> {
         return Some(if all_empty {
             Step::Blocked(etcd_lost())
         } else {
-            Step::Wait(etcd_unknown(seen, &services))
+            Step::Wait(without_majority(spec, seen).unwrap_or_else(|| etcd_unknown(seen, &services)))
         });
     }
     let first = spec.bootstrap_member()?;
@@ -342,6 +338,13 @@ fn etcd_service(seen: &Observed, member: &Member) -> EtcdService {
         Some(Stage::Running(running)) => running.etcd.clone(),
         _ => EtcdService::Unknown(format!("machine {:?} can't be asked", member.name.as_str())),
     }
+}
+
+fn without_majority(spec: &Spec, seen: &Observed) -> Option<Waiting> {
+    let empty = spec.control_planes().filter(|member| etcd_service(seen, member) == EtcdService::Empty);
+    let empty: Vec<String> = empty.map(|member| member.name.to_string()).collect();
+    let all = spec.control_planes().count();
+    (2 * empty.len() >= all).then_some(Waiting::EtcdMajority { empty, all })
 }
 
 fn etcd_unknown(seen: &Observed, services: &[EtcdService]) -> Waiting {

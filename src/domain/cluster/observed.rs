@@ -65,6 +65,14 @@ pub struct Running {
     pub etcd: EtcdService,
 }
 
+impl Running {
+    /// Whether it is neither being installed nor on its way down.
+    #[must_use]
+    pub fn is_up(&self) -> bool {
+        matches!(self.stage.as_str(), "booting" | "running")
+    }
+}
+
 /// What a control plane says of its etcd service.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum EtcdService {

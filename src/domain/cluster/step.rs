@@ -133,6 +133,14 @@ pub enum Waiting {
         /// Why it can't be.
         why: String,
     },
+    /// etcd answers, although half of the control planes or more have nothing of it. They may be new, and not have voted yet.
+    #[error("etcd to have a majority: {} of {all} control planes have none of its data ({})", .empty.len(), .empty.join(", "))]
+    EtcdMajority {
+        /// Their names.
+        empty: Vec<String>,
+        /// How many control planes there are.
+        all: usize,
+    },
     /// etcd has all its members.
     #[error("machine {name:?} to join etcd")]
     EtcdJoin {
@@ -238,6 +246,11 @@ impl Waiting {
             | Self::ApiServer { .. } => Some(
                 "Its console shows which service fails and why; so does `talosctl logs`, with the talosconfig of the state or \
                  of the imported cluster.",
+            ),
+            Self::EtcdMajority { .. } => Some(
+                "If they were members and were reset, no majority comes back by itself. Recover etcd from a snapshot or from the \
+                 data of a member that is left (talosctl bootstrap --recover-from), or destroy the cluster and create it anew. If \
+                 they are new, `talosctl logs etcd` on the others says why these don't answer.",
             ),
             Self::LongSilent { .. }
             | Self::Clock { .. }

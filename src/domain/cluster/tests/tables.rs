@@ -262,9 +262,18 @@ fn bootstrapped_etcd_is_bootstrapped_once_and_never_blind() {
             "seen once, unknown now: never again",
             |spec, seen| {
                 spec.etcd.seen = true;
+                stage(seen, "cp-0", up(EtcdService::Started));
                 stage(seen, "cp-1", unreachable("timed out"));
             },
             "Bootstrapped: wait for etcd to be observable: machine \"cp-1\" can't be asked",
+        ),
+        row(
+            "seen once, and two of three were reset",
+            |spec, seen| {
+                spec.etcd.seen = true;
+                stage(seen, "cp-1", up(EtcdService::Started));
+            },
+            "Bootstrapped: wait for etcd to have a majority: 2 of 3 control planes have none of its data (cp-0, cp-2)",
         ),
         row(
             "seen once, absent everywhere now: lost",
