@@ -15,7 +15,7 @@ use crate::clients::talos::{Failures, Fingerprint, Maintenance};
 use crate::converge::reminded;
 use crate::domain::condition::{Status, Verdict};
 use crate::domain::linux_host;
-use crate::domain::machine::Facts;
+use crate::domain::machine::{Facts, Identity, Likeness, likeness};
 use crate::domain::names::Address;
 use crate::domain::record::InstanceRecord;
 
@@ -93,6 +93,8 @@ pub(super) fn discovered(place: impl fmt::Display) -> Verdict {
 pub(super) struct Search {
     candidates: Vec<Address>,
     way: Way,
+    /// Which machine it was, when it answered last.
+    known: Option<Identity>,
 }
 
 #[derive(Debug, Clone)]
@@ -110,11 +112,38 @@ impl Search {
             Some(login) => Way::Ssh(login.clone(), keys.clone()),
             None => Way::Talos(itself::pinned(record)),
         };
-        Self { candidates: record.interfaces.clone(), way }
+        Self { candidates: record.interfaces.clone(), way, known: record.identity() }
     }
 
-    /// Looks once, candidate after candidate, each with its own budget; the first answer wins.
+    /// Looks once, candidate after candidate, each with its own budget.
     async fn look(&self) -> Found {
+        self.itself_first(Self::in_order).await
+    }
+
+    /// Looks once at all candidates together.
+    pub(super) async fn glance(&self) -> Found {
+        self.itself_first(Self::at_once).await
+    }
+
+    /// The first answer wins, unless it is another machine's, and the one that was discovered answers at a further candidate.
+    async fn itself_first<F: Future<Output = Found>>(&self, dial: impl Fn(Self) -> F) -> Found {
+        let (mut rest, mut stranger) = (self.clone(), None);
+        loop {
+            let found = dial(rest.clone()).await;
+            let Found::Machine(facts, _) = &found else { return stranger.unwrap_or(found) };
+            if likeness(self.known.as_ref(), facts.identity().as_ref()) != Likeness::Other {
+                return found;
+            }
+            let before = rest.candidates.len();
+            rest.candidates.retain(|candidate| *candidate != facts.address);
+            if !(1..before).contains(&rest.candidates.len()) {
+                return stranger.unwrap_or(found);
+            }
+            stranger.get_or_insert(found);
+        }
+    }
+
+    async fn in_order(self) -> Found {
         match &self.way {
             Way::Talos(expected) => match Maintenance::dial_in_order(&self.candidates, *expected).await {
                 Ok(machine) => ask(&machine).await,
@@ -124,8 +153,7 @@ impl Search {
         }
     }
 
-    /// Looks once at all candidates together.
-    pub(super) async fn glance(&self) -> Found {
+    async fn at_once(self) -> Found {
         match &self.way {
             Way::Talos(expected) => {
                 match Maintenance::dial_at_once(&self.candidates, *expected, GLANCE).await {

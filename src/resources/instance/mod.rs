@@ -118,7 +118,14 @@ impl Resource for Instances {
             let search = Search::of(&stored.body, &clients.ssh);
             let found = discovery::until_found(&what, &search, limits.create, operation.stop()).await;
             let Some(found) = found else { return Err(records::not_in_state(stopped(&what).into())) };
-            refuse_a_second_name(inventory, &what, &stored.uid, &found).await?;
+            if let Err(refused) = refuse_a_second_name(inventory, &what, &stored.uid, &found).await {
+                // In no state, it would lead a pool to the machine when the first name has long been destroyed.
+                let is_unused = |record: &InstanceRecord| {
+                    !record.acknowledged && record.claim.is_none() && record.work == Work::Untouched
+                };
+                bury_if(inventory, &what, &stored.uid, is_unused).await?;
+                return Err(refused);
+            }
             let stored = record_look(inventory, &what, &stored.uid, &found).await?.unwrap_or(stored);
             warn_if_unseen(&what, &found, &stored.body, operation);
             stored
@@ -205,7 +212,8 @@ impl Resource for Instances {
         let is_used = current.body.claim.is_some() || matches!(current.body.work, Work::Configured { .. });
         // Looked at before anything is written: a record must not lead to a machine that is refused.
         let found = if planned.address.is_unknown() && !is_used {
-            let search = Search::of(&record, &clients.ssh);
+            let search =
+                Search::of(&InstanceRecord { facts: current.body.facts, ..record.clone() }, &clients.ssh);
             let looking = discovery::until_found(&what, &search, limits.update, operation.stop());
             let Some(found) = looking.await else { return Err(stopped(&what).into()) };
             refuse_a_second_name(inventory, &what, &uid, &found).await?;
@@ -440,7 +448,31 @@ mod tests {
     use crate::clients::talos::Fingerprint;
     use crate::domain::condition::dated;
     use crate::domain::machine::{Facts, Link};
-    use crate::domain::names::Address;
+    use crate::domain::names::{Address, Label};
+    use crate::domain::record::{Claim, MemberRecord};
+
+    #[tokio::test]
+    async fn the_plan_warns_of_an_endpoint_that_goes_where_no_pool_lists_its_machine() {
+        let folder = tempfile::tempdir().unwrap();
+        let inventory = testing::inventory(&folder);
+        let [pool, uid] = ["p", "a"].map(Uid::new);
+        inventory.create("p", &pool, PoolRecord::new(1)).await.unwrap();
+        let cluster = ClusterRecord {
+            acknowledged: true,
+            endpoint: Some("https://10.0.0.1:6443".to_owned()),
+            members: [(uid.clone(), MemberRecord::new(Label::parse("a").unwrap(), true))].into(),
+            ..ClusterRecord::new(pool.clone())
+        };
+        inventory.create("lab", &Uid::new("lab"), cluster).await.unwrap();
+        let claim = Some(Claim { pool, pending: false });
+        let record =
+            InstanceRecord { claim, ..InstanceRecord::new(vec![Address::parse("10.0.0.1").unwrap()]) };
+        inventory.create("a", &uid, record.clone()).await.unwrap();
+        let operation = testing::operation(&inventory);
+        Instances.plan_delete(Instance::imported("a", "a", &record), &operation).await.unwrap();
+        let warned = format!("{:?}", operation.take_outcome().warnings);
+        assert!(warned.contains("the endpoint of a cluster goes with a machine"), "{warned}");
+    }
 
     #[tokio::test]
     async fn a_refresh_without_a_key_leaves_a_host_discovered() {

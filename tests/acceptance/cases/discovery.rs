@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::cases::{cases_of, with};
 use crate::client::Client;
-use crate::rig::Rig;
+use crate::rig::{QUICK, Rig};
 
 /// What one candidate that says nothing may cost: a probe's budget.
 const BUDGET: Duration = Duration::from_secs(10);
@@ -17,10 +17,41 @@ pub(crate) fn cases() -> Vec<Trial> {
         with(&Client::ALL, "two_machines_are_discovered_and_a_second_plan_is_empty", two_machines);
     cases.extend(cases_of(&[
         ("the_second_candidate_answers_when_the_first_is_dead_or_silent", second_candidate),
+        ("a_machine_is_found_again_by_its_uuid_where_another_one_took_its_address", moved),
         ("a_machine_that_never_answers_is_recorded_with_a_warning", never_answers),
         ("what_the_user_may_edit_changes_in_place_and_a_name_replaces", edits),
     ]));
     cases
+}
+
+fn moved(rig: &mut Rig) -> Result<(), Failed> {
+    let [old, new, elsewhere] = [11, 12, 13].map(|host| rig.address(host).to_string());
+    rig.simulate(&[
+        json!({ "name": "a", "addresses": [old] }),
+        json!({ "name": "stranger", "addresses": [elsewhere] }),
+    ])?;
+    let apply = |interfaces: &[&String]| {
+        let interfaces = json!(interfaces);
+        rig.module(&format!(
+            "resource \"kontinuum_instance\" \"a\" {{\n  name = \"a\"\n  interfaces = {interfaces}\n}}"
+        ))?;
+        rig.apply(&[])?.expect_code(0)?;
+        rig.attributes("kontinuum_instance.a")
+    };
+    let before = apply(&[&old, &new])?;
+    let simulator = rig.simulator()?;
+    for (machine, address) in [("a", &new), ("stranger", &old)] {
+        let so_far = simulator.event_count();
+        rig.wait(simulator.command(&["fault", machine, "come-back-at", "--address", address]))?;
+        rig.wait(simulator.command(&["power", "off", machine]))?;
+        rig.wait(simulator.command(&["power", "on", machine]))?;
+        simulator.event_after(so_far, QUICK, |event| event["address"] == format!("{address}:50000"))?;
+    }
+    // A refresh dials all candidates at once, an edit one after the other.
+    for after in [apply(&[&old, &new])?, apply(&[&old, &elsewhere, &new])?] {
+        assert_eq!((&after["uuid"], &after["address"]), (&before["uuid"], &json!(new)));
+    }
+    rig.is_settled()
 }
 
 fn two_machines(rig: &mut Rig) -> Result<(), Failed> {

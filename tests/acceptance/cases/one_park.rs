@@ -92,6 +92,22 @@ fn inventories(rig: &mut Rig) -> Result<(), Failed> {
         rig.module(&ours.module(rig))?;
         settled(rig)
     })?;
+    part("a cluster or a pool that is to be made before it is destroyed is refused and stays", || {
+        let downstream = format!(
+            "resource \"terraform_data\" \"downstream\" {{\n  input = {RESOURCE}.uid\n  lifecycle {{ create_before_destroy = true }}\n}}"
+        );
+        rig.module(&format!("{}{downstream}", ours.module(rig)))?;
+        for (resource, words) in [
+            (RESOURCE, "create_before_destroy is not supported"),
+            ("kontinuum_instance_pool.control-plane", "Change the pool in place"),
+        ] {
+            let said = rig.apply(&[&format!("-replace={resource}")])?.expect_code(1)?.said();
+            assert!(said.contains(words), "{said}");
+        }
+        ours.apply(rig)?;
+        assert_eq!(requests(rig, "Reset")?, 0);
+        ready(rig)
+    })?;
     part("secrets that are given are used, and none are made anew after an import", || {
         assert!(rig.attributes(RESOURCE)?["machine_secrets"] == bundle, "it has other secrets");
         imported(rig, &theirs, &bundle)
@@ -140,7 +156,10 @@ fn two_names(rig: &mut Rig) -> Result<(), Failed> {
     let refused = rig.apply(&[])?.expect_code(1)?;
     let words = "kontinuum_instance \"b\" is the same machine as instance \"a\"";
     assert!(refused.said().contains(words), "{}", refused.said());
-    rig.module(&instance("a"))?;
+    rig.module(&format!("{}data \"kontinuum_instances\" \"all\" {{}}", instance("a")))?;
+    rig.apply(&[])?.expect_code(0)?;
+    let known = rig.attributes("data.kontinuum_instances.all")?["instances"].as_array().map(Vec::len);
+    assert_eq!(known, Some(1), "no pool may find the machine by the name that was refused");
     rig.is_settled()
 }
 
