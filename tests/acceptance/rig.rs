@@ -155,6 +155,8 @@ impl Rig {
 
     /// Applies.
     pub(crate) fn apply(&self, arguments: &[&str]) -> Result<Ended, Failed> {
+        // An apply may destroy, too.
+        self.earlier.replace(self.secrets()?);
         self.command(LONG, &[&["apply", "-input=false", "-no-color", "-auto-approve"], arguments].concat())
     }
 

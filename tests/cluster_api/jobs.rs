@@ -7,12 +7,16 @@ use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use libtest_mimic::Failed;
 use serde_json::{Map, Value, json};
 use tokio::process::Command;
 
 use crate::contract::{FLAGS, INPUTS, Role, installation};
 use crate::failure::Outcome;
 use crate::kubernetes_rig::program;
+use crate::secrets::Secrets;
 
 /// As long as no machine takes on a busy processor.
 const LIMIT: Duration = Duration::from_secs(900);
@@ -156,12 +160,29 @@ impl Jobs {
         let ended = tokio::time::timeout(LIMIT, command.output())
             .await
             .map_err(|_| format!("`tofu {act}` in {} did not end within {LIMIT:?}", root.display()))??;
+        let said = [&*ended.stdout, &*ended.stderr].map(String::from_utf8_lossy).concat();
+        shows_no_secret(root, &said)
+            .map_err(|failed| format!("`tofu {act}`: {}", failed.message().unwrap_or_default()))?;
         if ended.status.code().is_some_and(|code| codes.contains(&code)) {
             return Ok(ended);
         }
-        let said = [&*ended.stdout, &*ended.stderr].map(String::from_utf8_lossy).concat();
         Err(format!("`tofu {act}` in {} ended with {}:\n{said}", root.display(), ended.status).into())
     }
+}
+
+/// Fails if a text has any private key, or the payload among a root's inputs, or a secret that is in it.
+fn shows_no_secret(root: &Path, said: &str) -> Result<(), Failed> {
+    let inputs = std::fs::read(root.join("terraform.tfvars.json")).unwrap_or_default();
+    let inputs: Value = serde_json::from_slice(&inputs).unwrap_or_default();
+    let mut secrets = Secrets::default();
+    if let Some(payload) = inputs["bootstrap_data"].as_str() {
+        secrets.collect(&format!(
+            "secret: {payload}\n{}",
+            String::from_utf8_lossy(&STANDARD.decode(payload)?)
+        ))?;
+    }
+    let found = secrets.shown_in(said)?;
+    if found.is_empty() { Ok(()) } else { Err(format!("it shows {}", found.join(", ")).into()) }
 }
 
 /// A command with what it always carries right behind its name.

@@ -19,6 +19,9 @@ mod jobs;
 mod kubernetes_rig;
 mod managers;
 mod park;
+#[expect(dead_code, reason = "the acceptance tests use more of it")]
+#[path = "../acceptance/secrets.rs"]
+mod secrets;
 mod site;
 mod wanted;
 mod world;

@@ -18,6 +18,7 @@ pub(crate) fn cases() -> Vec<Trial> {
         Trial::test("a_planted_token_of_the_state_is_found", planted_token),
         Trial::test("a_planted_token_of_another_state_is_known", other_state),
         Trial::test("a_planted_token_is_found_in_the_simulators_events", planted_event),
+        Trial::test("a_planted_token_is_found_in_the_log", planted_in_log),
         Trial::test("a_planted_key_is_found_in_what_a_killed_client_showed", killed),
     ]
 }
@@ -62,6 +63,17 @@ fn planted_event() -> Result<(), Failed> {
     std::fs::write(rig.folder().join("module/other.tfstate"), "token: planted-0123456789")?;
     let found = rig.shows_no_secret().err().and_then(|failed| failed.message().map(str::to_owned));
     assert!(found.is_some_and(|found| found.starts_with("the simulator's event file shows")));
+    Ok(())
+}
+
+/// The log tells a client's arguments, which nothing else does.
+fn planted_in_log() -> Result<(), Failed> {
+    let rig = Rig::new(Client::OpenTofu)?;
+    rig.module_without_provider("variable \"unused\" {}\n")?;
+    rig.plan(&["-var=unused=planted-0123456789"])?.expect_code(0)?;
+    std::fs::write(rig.folder().join("module/other.tfstate"), "token: planted-0123456789")?;
+    let found = rig.shows_no_secret().err().and_then(|failed| failed.message().map(str::to_owned));
+    assert!(found.is_some_and(|found| found.starts_with("the log of `tofu plan")));
     Ok(())
 }
 
