@@ -2,14 +2,17 @@
 //!
 //! These have their final form: saved states depend on them. A field is only ever added, with a default.
 
+mod cluster;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+pub use cluster::{AddonRecord, ClusterRecord, EtcdRecord, MemberRecord};
+
 use super::bootstrap::Bootstrap;
-use super::cluster::restarts::Starts;
 use super::condition::{Condition, Status};
 use super::digest;
 use super::leftover::DataPolicy;
@@ -304,6 +307,12 @@ pub struct PoolRecord {
     /// them again gives it back to the pool.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub awaited: BTreeSet<Uid>,
+    /// Running machines that a state shows as the pool's, and that an older inventory gives to another one. Nobody resets them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub disputed: BTreeSet<Uid>,
+    /// How many updates were begun, its creation among them. A state with a higher number beside it is newer than the inventory.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub updates: u32,
     /// What the last look says.
     #[serde(default)]
     pub conditions: Vec<Condition>,
@@ -332,6 +341,8 @@ impl PoolRecord {
             require_discovered: true,
             data: DataPolicy::default(),
             awaited: BTreeSet::new(),
+            disputed: BTreeSet::new(),
+            updates: 0,
             conditions: Vec::new(),
             acknowledged: false,
             workspace: None,
@@ -344,219 +355,6 @@ impl PoolRecord {
     pub fn is_made(&self) -> bool {
         !self.conditions.is_empty()
     }
-}
-
-/// An addon that was installed.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AddonRecord {
-    /// The namespace of its release.
-    pub namespace: String,
-    /// What it depends on, by release name: it goes before them.
-    #[serde(default)]
-    pub depends_on: Vec<String>,
-}
-
-/// A cluster.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClusterRecord {
-    /// The control plane's pool.
-    pub control_plane: Uid,
-    /// The worker pools by the user's key.
-    #[serde(default)]
-    pub workers: BTreeMap<String, Uid>,
-    /// The Talos version that it was asked to run last.
-    #[serde(default)]
-    pub talos_version: Option<String>,
-    /// The Kubernetes version that it was asked to run last.
-    #[serde(default)]
-    pub kubernetes_version: Option<String>,
-    /// The address that its control planes share.
-    #[serde(default)]
-    pub vip: Option<String>,
-    /// The frozen endpoint, once there is one.
-    #[serde(default)]
-    pub endpoint: Option<String>,
-    /// The configuration contract, frozen at creation, for example `v1.13`.
-    #[serde(default)]
-    pub contract: Option<String>,
-    /// The secrets bundle as YAML.
-    #[serde(default)]
-    pub secrets: Option<Secret>,
-    /// How far etcd got.
-    #[serde(default)]
-    pub etcd: EtcdRecord,
-    /// Whether the cluster ever was bootstrapped and healthy.
-    #[serde(default)]
-    pub bootstrapped: bool,
-    /// The addons that were ever installed and not removed since, by release name.
-    #[serde(default)]
-    pub addons: BTreeMap<String, AddonRecord>,
-    /// The versions of installed charts by release name, frozen.
-    #[serde(default)]
-    pub charts: BTreeMap<String, String>,
-    /// The digests of their archives, by release name and origin: a version that was published once stays what it was.
-    #[serde(default)]
-    pub chart_digests: BTreeMap<String, String>,
-    /// The control-plane machines that stand, or stood, in the cluster, by uid.
-    #[serde(default)]
-    pub members: BTreeMap<Uid, MemberRecord>,
-    /// Images of Kubernetes' components that somebody upgraded by hand, by machine and place in its configuration: newer than
-    /// what the cluster says, and kept.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub kept_images: BTreeMap<Uid, BTreeMap<String, String>>,
-    /// How changes are applied (`apply_mode`), as it was asked for last.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub apply_mode: Option<String>,
-    /// What the last look says.
-    #[serde(default)]
-    pub conditions: Vec<Condition>,
-    /// Whether a saved state has shown this record.
-    #[serde(default)]
-    pub acknowledged: bool,
-    /// The workspace whose apply began it; `None` for the default one. What another one began is not taken over.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub workspace: Option<String>,
-    /// Where that apply keeps its state, as a digest. What an apply of another state made is not taken over either.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub state: Option<String>,
-    /// Whether it is being taken down: nothing is configured any more.
-    #[serde(default)]
-    pub deleting: bool,
-    /// How many updates were begun. The state that shows the last one's end has the same number beside it.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub updates: u32,
-}
-
-impl ClusterRecord {
-    /// A cluster of which nothing stands yet.
-    #[must_use]
-    pub fn new(control_plane: Uid) -> Self {
-        Self {
-            control_plane,
-            workers: BTreeMap::new(),
-            talos_version: None,
-            kubernetes_version: None,
-            vip: None,
-            endpoint: None,
-            contract: None,
-            secrets: None,
-            etcd: EtcdRecord::default(),
-            bootstrapped: false,
-            addons: BTreeMap::new(),
-            charts: BTreeMap::new(),
-            chart_digests: BTreeMap::new(),
-            members: BTreeMap::new(),
-            kept_images: BTreeMap::new(),
-            apply_mode: None,
-            conditions: Vec::new(),
-            acknowledged: false,
-            workspace: None,
-            state: None,
-            deleting: false,
-            updates: 0,
-        }
-    }
-
-    /// Whether its creation came to an end.
-    #[must_use]
-    pub fn is_made(&self) -> bool {
-        self.conditions.iter().any(|condition| condition.kind == "Ready" && condition.status == Status::True)
-    }
-
-    /// Whether an interrupted creation left it, and no state ever showed it: whoever takes its machines back gives it up. An
-    /// etcd that was there without a request of ours is a cluster that was taken over, and holds what somebody needs.
-    #[must_use]
-    pub fn is_half_made(&self) -> bool {
-        let was_there = self.etcd.seen && self.etcd.bootstrap_sent.is_none();
-        !self.acknowledged && !self.is_made() && !was_there
-    }
-
-    /// The pools that its machines come from.
-    pub fn pools(&self) -> impl Iterator<Item = &Uid> {
-        std::iter::once(&self.control_plane).chain(self.workers.values())
-    }
-
-    /// Whether there may be an etcd that holds something.
-    #[must_use]
-    pub fn may_have_etcd(&self) -> bool {
-        self.etcd.seen || self.etcd.bootstrap_sent.is_some()
-    }
-}
-
-impl std::fmt::Debug for ClusterRecord {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("ClusterRecord")
-            .field("control_plane", &self.control_plane)
-            .field("endpoint", &self.endpoint)
-            .field("contract", &self.contract)
-            .field("etcd", &self.etcd)
-            .field("bootstrapped", &self.bootstrapped)
-            .field("members", &self.members)
-            .finish_non_exhaustive()
-    }
-}
-
-/// A machine of a cluster.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MemberRecord {
-    /// The instance's name.
-    pub name: Label,
-    /// Whether it carries etcd and the API server.
-    pub control_plane: bool,
-    /// The SHA-256 digest of the configuration that it was given last, in hexadecimal.
-    #[serde(default)]
-    pub configuration: Option<String>,
-    /// What the instance said of itself then, as one digest: its patches, host name, disk and addresses.
-    #[serde(default)]
-    pub instance: Option<String>,
-    /// The digest of what the provider would have given to a machine that it took over with a configuration of somebody
-    /// else's: as long as nothing else is wanted, the machine keeps what it has.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub taken_over: Option<String>,
-    /// Whether the machine was seen ready with it, where it was a change. Until then no other machine's configuration is changed.
-    #[serde(default)]
-    pub proven: bool,
-    /// What restarts for that change, with its last start before it was sent.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub restarts: Starts,
-    /// Whether its node was cordoned to let it go, and by nobody before. One that stays after all is uncordoned.
-    #[serde(default, skip_serializing_if = "is_false")]
-    pub cordoned: bool,
-    /// Whether it was told to reset itself, or is about to be, to let it go.
-    #[serde(default, skip_serializing_if = "is_false")]
-    pub leaving: bool,
-}
-
-impl MemberRecord {
-    /// A machine of which nobody knows what it was given.
-    #[must_use]
-    pub const fn new(name: Label, control_plane: bool) -> Self {
-        Self {
-            name,
-            control_plane,
-            configuration: None,
-            instance: None,
-            taken_over: None,
-            proven: false,
-            restarts: Starts::new(),
-            cordoned: false,
-            leaving: false,
-        }
-    }
-}
-
-/// How far etcd got. It only ever refuses a step.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct EtcdRecord {
-    /// The one machine to which a bootstrap request may go; set before the request is sent.
-    #[serde(default)]
-    pub bootstrap_sent: Option<Uid>,
-    /// The last start of that machine and of its etcd when the request was sent last; nothing once etcd was seen.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub before: Starts,
-    /// Whether a member list was ever read: no bootstrap after that.
-    #[serde(default)]
-    pub seen: bool,
 }
 
 /// Who works on something now.

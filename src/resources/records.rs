@@ -66,7 +66,10 @@ pub(super) struct Private {
     /// Names of machines that a short pool could claim, as Read saw them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) free: Vec<String>,
-    /// Members of a pool with too many that Read found in the inventory, and no apply had brought into the state.
+    /// Whether Read saw a claim of the pool that was written, and neither settled nor dropped.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) unsettled: bool,
+    /// Members of a pool that Read found in the inventory, and no apply had brought into the state.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) unshown: Vec<Label>,
     /// When the certificates in the kubeconfig and the talosconfig end.
@@ -75,8 +78,8 @@ pub(super) struct Private {
     /// Versions that all machines of a cluster run and its attributes don't say, by attribute: these may follow.
     #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub(super) runs: std::collections::BTreeMap<String, String>,
-    /// Which update of a cluster the state shows, by the number in its record. A killed provider never says it, nor does a client
-    /// that died before it wrote its state.
+    /// Which update of a cluster or a pool the state shows, by the number in its record. A killed provider never says it, nor does
+    /// a client that died before it wrote its state.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(super) updates: u32,
     /// What the last create or update left to do.

@@ -78,3 +78,9 @@ pub(super) fn stopped(what: &str) -> Diagnostic {
          again to go on from there.",
     )
 }
+
+/// The same, with sentences on what stands.
+pub(super) fn stopped_at(what: &str, stands: &str) -> Diagnostics {
+    let stopped = stopped(what);
+    Diagnostic { detail: format!("{}\n\n{stands}", stopped.detail), ..stopped }.into()
+}

@@ -158,5 +158,5 @@ async fn history(observer: &Inventory, ways: &[Arc<Clients>], events: &[Event]) 
             promises.kept(observer, state, "the last apply").await?;
         }
     }
-    promises.fulfilled(observer).await
+    promises.fulfilled(observer, 2).await
 }

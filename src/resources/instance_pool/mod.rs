@@ -5,6 +5,7 @@
 
 mod claims;
 mod departures;
+pub(super) mod disputes;
 #[cfg(test)]
 mod histories;
 pub(super) mod import;
@@ -36,7 +37,7 @@ use crate::clients::inventory::{Inventory, Lease, Race, Stored};
 use crate::domain::claim::{Candidacy, Machine, is_forsaken, judge, surplus};
 use crate::domain::condition::{Status, Verdict, dated};
 use crate::domain::names::{Label, Uid};
-use crate::domain::record::PoolRecord;
+use crate::domain::record::{PoolRecord, Work};
 use crate::plugin::{Change, Diagnostic, Diagnostics, Failure, Operation, Path, Resource};
 use model::Parsed;
 
@@ -61,7 +62,8 @@ impl Resource for InstancePools {
     const NAME: &'static str = "kontinuum_instance_pool";
     const DESCRIPTION: &'static str = "A claim on machines of the inventory. Candidates are taken in the order of \
         their names, each by a conditional write, so that no machine is ever claimed twice. Claims are sticky: they \
-        outlive a change of labels, and only a smaller `replicas` releases machines, the highest names first.";
+        outlive a change of labels. A pool with more than `replicas` machines releases the highest names, but first those \
+        that an interrupted apply had claimed.";
 
     async fn validate(&self, config: Pool, _: &Operation<Clients>) -> Result<(), Diagnostics> {
         config.parse().map(drop)
@@ -79,6 +81,7 @@ impl Resource for InstancePools {
     async fn create(&self, planned: Pool, operation: &Operation<Clients>) -> Result<Pool, Diagnostics> {
         let mut parsed = planned.parse()?;
         parsed.record.begun = parsed.record.owner.is_some().then(Timestamp::now);
+        parsed.record.updates = 1;
         let (what, inventory) = (what(parsed.name.as_str()), &operation.data()?.inventory);
         let stored = match owned_already(inventory, &what, &parsed).await? {
             Some(stored) => stored,
@@ -93,7 +96,7 @@ impl Resource for InstancePools {
             }
         };
         let (uid, limit) = (stored.uid.clone(), parsed.limits.create);
-        let (stored, members) = match settle(&what, stored, &parsed, limit, operation).await {
+        let (stored, members) = match settle(&what, stored, &parsed, &[], limit, operation).await {
             Ok(settled) => settled,
             Err(refused) => {
                 let is_forgotten = parsed.record.owner.is_some() && given_up(inventory, &what, &uid).await;
@@ -132,11 +135,17 @@ impl Resource for InstancePools {
             all = recall::completed(inventory, &stored, &shown).await.map_err(failed)?;
         }
         let id = inventory.id().await.map_err(failed)?;
-        let disputed = recall::disputed(keys, &uid, &shown, all.as_deref().unwrap_or_default()).await;
-        operation.warn(disputed.iter().map(|machine| recall::dispute(&what, machine)));
+        let private = Private::of(operation);
+        let disputed = match &all {
+            Some(all) => disputes::noted(inventory, keys, &stored, (&shown, private.updates), all)
+                .await
+                .map_err(failed)?,
+            None => Vec::new(),
+        };
+        operation.warn(disputed.iter().map(|machine| disputes::warning(&what, machine)));
         let Some(all) = all.filter(|_| disputed.is_empty()) else {
             // Unknown is not gone.
-            Private { inventory: id, free: Vec::new(), ..Private::of(operation) }.keep(operation);
+            Private { inventory: id, free: Vec::new(), unsettled: false, ..private }.keep(operation);
             return Ok(Some(prior));
         };
         let all = claims::seen_again(inventory, keys, &what, &stored, all).await?;
@@ -150,13 +159,13 @@ impl Resource for InstancePools {
             let pools = inventory.list::<PoolRecord>().await.map_err(failed)?;
             operation.warn([too_few(&what, &uid, &stored.body, &all, &pools)]);
         }
-        let private = Private::of(operation);
+        let unsettled = claims::claimed(&uid, &all).len() > members.len();
         let is_unshown = |machine: &&Machine| {
-            members.len() > stored.body.replicas as usize
+            (members.len() > stored.body.replicas as usize || machine.record.work == Work::Untouched)
                 && (!shown.contains(&machine.uid) || private.unshown.contains(&machine.name))
         };
         let unshown = members.iter().filter(is_unshown).map(|machine| machine.name.clone()).collect();
-        Private { inventory: id, free, unshown, ..private }.keep(operation);
+        Private { inventory: id, free, unsettled, unshown, ..private }.keep(operation);
         Ok(Some(prior.shown(uid.as_str(), &stored.body, &members)))
     }
 
@@ -169,11 +178,20 @@ impl Resource for InstancePools {
         let parsed = planned.parse()?;
         let (what, inventory) = (what(parsed.name.as_str()), &operation.data()?.inventory);
         let uid = uid_of(&prior.uid)?;
-        let stored = rewritten(inventory, &what, &uid, &parsed).await?;
+        let private = Private::of(operation);
+        let stored = rewritten(inventory, &what, &uid, &parsed, private.updates).await?;
         recall(inventory, &uid, &prior.member_uids())
             .await
             .map_err(|error| inventory_failed(&what, &error))?;
-        let (stored, members) = settle(&what, stored, &parsed, parsed.limits.update, operation).await?;
+        let (stored, members) = settle(
+            &what,
+            stored,
+            &parsed,
+            &plan::counted_on(&prior, &planned, &private),
+            parsed.limits.update,
+            operation,
+        )
+        .await?;
         Ok(planned.shown_as_planned(uid.as_str(), &stored.body, &members))
     }
 
@@ -214,6 +232,7 @@ impl Resource for InstancePools {
                 .ok_or_else(|| records::not_there(&what(&id.name), inventory, import::EXAMPLE))?,
         };
         let all = claims::machines(inventory).await.map_err(failed)?;
+        Private { updates: found.body.updates, ..Private::default() }.keep(operation);
         Ok(Pool::imported(&id.name, &found, &all))
     }
 }
@@ -238,6 +257,7 @@ async fn owned_already(
         let mut body = PoolRecord {
             conditions: found.body.conditions.clone(),
             acknowledged: found.body.acknowledged,
+            updates: found.body.updates + 1,
             ..parsed.record.clone()
         };
         body.begun_by(&Origin::here());
@@ -260,12 +280,13 @@ async fn given_up(inventory: &Inventory, what: &str, uid: &Uid) -> bool {
     is_empty && bury_if::<PoolRecord>(inventory, what, uid, is_unknown).await.unwrap_or_default()
 }
 
-/// Writes the pool's record as it is wanted now; the name may have changed.
+/// Writes the pool's record as it is wanted now; the name may have changed. The state has `shown` so many updates.
 async fn rewritten(
     inventory: &Inventory,
     what: &str,
     uid: &Uid,
     parsed: &Parsed,
+    shown: u32,
 ) -> Result<Stored<PoolRecord>, Diagnostics> {
     let race = Race::begin();
     loop {
@@ -277,10 +298,14 @@ async fn rewritten(
                 "Somebody deleted its record. Refresh (tofu apply -refresh-only) and apply again.",
             ));
         };
+        if !found.body.disputed.is_empty() {
+            return Err(disputes::refusal(what, &found.name));
+        }
         let renamed = found.name != parsed.name.as_str();
         let body = PoolRecord {
             conditions: found.body.conditions.clone(),
             acknowledged: true,
+            updates: found.body.updates.max(shown) + 1,
             ..parsed.record.clone()
         };
         match inventory.update(Stored { name: parsed.name.to_string(), body, ..found }).await {
@@ -328,11 +353,13 @@ async fn said_again(
     Ok(again.unwrap_or(stored))
 }
 
-/// Brings the pool to its size: releases what is too much, claims what is missing, and says what it came to.
+/// Brings the pool to its size: releases what is too much, last of all the members that are `counted_on`; claims what is missing; and
+/// says what it came to.
 async fn settle(
     what: &str,
     stored: Stored<PoolRecord>,
     parsed: &Parsed,
+    counted_on: &[Label],
     limit: Duration,
     operation: &Operation<Clients>,
 ) -> Result<(Stored<PoolRecord>, Vec<Machine>), Diagnostics> {
@@ -343,11 +370,18 @@ async fn settle(
     let all = claims::machines(inventory).await.map_err(failed)?;
     let names: Vec<Label> =
         claims::members(&stored.uid, &all).into_iter().map(|machine| machine.name).collect();
-    let going = surplus(&names, &Private::of(operation).unshown, stored.body.replicas);
+    let others: Vec<Label> = names.iter().filter(|name| !counted_on.contains(name)).cloned().collect();
+    let going = surplus(&names, &others, stored.body.replicas);
     release(clients, what, &stored.uid, &all, &going, deadline, operation).await?;
-    let limit = deadline.saturating_duration_since(Instant::now());
-    let filling =
-        claims::fill(inventory, &clients.ssh, what, &stored.uid, &stored.body, limit, operation.stop());
+    let left = || deadline.saturating_duration_since(Instant::now());
+    let filling = async {
+        let (keys, stop) = (&clients.ssh, operation.stop());
+        if let Some(first) = departures::endpoint_only(inventory, &stored, &all).await.map_err(failed)? {
+            claims::fill(inventory, keys, what, &stored.uid, &first, left().min(claims::RESTARTS), stop)
+                .await?;
+        }
+        claims::fill(inventory, keys, what, &stored.uid, &stored.body, left(), stop).await
+    };
     let filled = attended(what, "Still waiting for machines to claim", operation.stop(), filling).await?;
     let Some(members) = filled else { return Err(stopped(what).into()) };
     let short = members.len() < stored.body.replicas as usize;
@@ -372,7 +406,7 @@ async fn settle(
         .await
         .map_err(failed)?;
     let id = inventory.id().await.map_err(failed)?;
-    Private { inventory: id, ..Private::default() }.keep(operation);
+    Private { inventory: id, updates: stored.body.updates, ..Private::default() }.keep(operation);
     Ok((changed.unwrap_or(stored), members))
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::super::records::Private;
+use super::departures::is_dropped;
 use super::member::Member;
 use super::model::Pool;
 use crate::domain::claim::surplus;
@@ -17,12 +18,28 @@ impl Pool {
     }
 }
 
+/// The members that an update keeps before all others: those that its plan names, else those that an apply had brought into the state
+/// and that are still listed. The inventory may have more, where nothing was refreshed.
+pub(super) fn counted_on(prior: &Pool, planned: &Pool, seen: &Private) -> Vec<Label> {
+    if let Some(staying) = planned.members.known_items() {
+        return names(staying);
+    }
+    let current = prior.members.known_items().unwrap_or_default();
+    let mut shown = names(current.into_iter().filter(|member| !is_dropped(member, prior, planned)));
+    shown.retain(|name| !seen.unshown.contains(name));
+    shown
+}
+
+pub(super) fn names<'a>(members: impl IntoIterator<Item = &'a Member>) -> Vec<Label> {
+    members.into_iter().filter_map(|member| Label::parse(member.name.known()?).ok()).collect()
+}
+
 /// What a plan says of the members.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Planned {
     /// They stay as they are.
     Unchanged,
-    /// These stay, the others are released.
+    /// These stay; the others are released, and so is what an apply was about to claim when it died.
     Shrunk(Vec<Member>),
     /// It may grow, or a member may be another machine.
     Open,
@@ -41,14 +58,16 @@ pub(super) fn members(prior: &Pool, planned: &Pool, seen: &Private) -> Planned {
     }
     let count = u32::try_from(current.len()).unwrap_or(u32::MAX);
     if replicas > count {
-        return if is_update || !seen.free.is_empty() { Planned::Open } else { Planned::Unchanged };
+        return if is_update || seen.unsettled || !seen.free.is_empty() {
+            Planned::Open
+        } else {
+            Planned::Unchanged
+        };
     }
-    if replicas == count {
+    if replicas == count && !seen.unsettled {
         return Planned::Unchanged;
     }
-    let names: Vec<Label> =
-        current.iter().filter_map(|member| Label::parse(member.name.known()?).ok()).collect();
-    let going = surplus(&names, &seen.unshown, replicas);
+    let going = surplus(&names(&current), &seen.unshown, replicas);
     let stays = |member: &Member| {
         member.name.known().is_some_and(|name| !going.iter().any(|label| label.as_str() == name))
     };
@@ -167,6 +186,18 @@ mod tests {
     fn a_shrinking_pool_says_who_stays() {
         let (prior, planned) = (pool(3, &["a", "b", "c"]), pool(1, &["a", "b", "c"]));
         assert_eq!(members(&prior, &planned, &Private::default()), Planned::Shrunk(vec![member("a")]));
+    }
+
+    #[test]
+    fn a_claim_that_was_never_settled_is_an_update_in_which_all_members_stay() {
+        let (full, seen) = (pool(1, &["a"]), Private { unsettled: true, ..Private::default() });
+        assert_eq!(members(&full, &full, &seen), Planned::Shrunk(vec![member("a")]));
+    }
+
+    #[test]
+    fn a_member_that_is_no_longer_listed_goes_before_a_higher_name() {
+        let planned = Pool { members: Attr::Unknown, ..pool(1, &["b"]) };
+        assert_eq!(counted_on(&pool(2, &["a", "b"]), &planned, &Private::default()), names([&member("b")]));
     }
 
     #[test]

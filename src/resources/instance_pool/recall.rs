@@ -11,9 +11,9 @@ use crate::clients::inventory::{Inventory, InventoryError, Stored};
 use crate::clients::ssh::Login;
 use crate::domain::claim::Machine;
 use crate::domain::membership::{given_up_by, is_forgotten};
-use crate::domain::names::{Label, Uid};
+use crate::domain::names::Uid;
 use crate::domain::record::{Claim, InstanceRecord, PoolRecord, Work};
-use crate::plugin::{Diagnostic, Diagnostics};
+use crate::plugin::Diagnostics;
 
 /// Gives a pool the claims back that a state shows and the inventory forgot. Answers all machines as they are then.
 pub(in super::super) async fn recall(
@@ -101,33 +101,7 @@ async fn taken_again_by<F: Future<Output = Found>>(
     Ok(any)
 }
 
-/// Machines that a state shows as the pool's and that run, while the inventory has them as another pool's to which nothing was ever
-/// sent: it is older than that pool's giving them up. No claim is overwritten, and the state goes on showing them.
-pub(super) async fn disputed(keys: &Login, pool: &Uid, shown: &[Uid], all: &[Machine]) -> Vec<Label> {
-    let is_doubtful = |Machine { uid, record, .. }: &&Machine| {
-        shown.contains(uid)
-            && record.work == Work::Untouched
-            && record.owner().is_some_and(|owner| owner != pool)
-    };
-    let looks = all.iter().filter(is_doubtful).map(|machine| async {
-        runs(&glance(Search::of(&machine.record, keys)).await).then(|| machine.name.clone())
-    });
-    join_all(looks).await.into_iter().flatten().collect()
-}
-
-/// What is said of such a machine.
-pub(super) fn dispute(what: &str, machine: &Label) -> Diagnostic {
-    Diagnostic::warning(
-        "the inventory gives a running machine of a pool to another one",
-        format!(
-            "{what} is shown as it was: {machine} runs, and the inventory has an older claim on it, as after a backup was put \
-             back. Apply the state of the pool that claims it (see the data source kontinuum_instances), or import that pool and \
-             destroy it: nothing is done to the machine then, and the next refresh brings it back here."
-        ),
-    )
-}
-
-fn runs(found: &Found) -> bool {
+pub(super) fn runs(found: &Found) -> bool {
     matches!(found, Found::Refused(verdict) if verdict.reason == CONFIGURED)
 }
 

@@ -7,7 +7,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::super::Clients;
 use super::super::itself;
-use super::super::report::{inventory_failed, stopped};
+use super::super::report::{chain, inventory_failed, stopped_at};
 use super::{DIAL, LOOK, SILENT, reset};
 use crate::clients::inventory::{Inventory, InventoryError, Stored};
 use crate::clients::kubernetes;
@@ -61,7 +61,7 @@ impl Left {
         let inventory = &clients.inventory;
         let until = if self.told { deadline } else { deadline.min(Instant::now() + SILENT) };
         match seen_clean(&self.machine.body, &self.credentials, self.data, until, operation.stop()).await {
-            Some(facts) => {
+            Ok(facts) => {
                 if let Some(node) = &self.node
                     && let Err(error) = node.stays_deleted(&self.machine.uid).await
                 {
@@ -70,48 +70,67 @@ impl Left {
                 }
                 free(inventory, what, &self.machine, &facts, operation).await
             }
-            None if operation.stop().is_cancelled() => Err(stopped(what).into()),
-            None => fence(inventory, what, &self.machine, &self.left_behind, operation).await,
+            Err(_) if operation.stop().is_cancelled() => {
+                let name = &self.machine.name;
+                Err(stopped_at(
+                    what,
+                    &format!("Machine {name:?} is out of its cluster, and fenced until it is seen clean."),
+                ))
+            }
+            Err(why) => {
+                fence(inventory, what, &self.machine, &format!("{} ({why})", self.left_behind), operation)
+                    .await
+            }
         }
     }
 }
 
-/// Dials until the machine is seen in maintenance mode with its identity, and answers what it says then; `None` at the
-/// deadline, or when it was asked to stop. One whose reset failed boots again with all that is on it (Talos gives up when it
-/// can't leave etcd gracefully): by then nobody needs its data, so it is told again, and not gracefully.
+/// Dials until the machine is seen in maintenance mode with its identity, and answers what it says then. One whose reset failed
+/// boots again with all that is on it (Talos gives up when it can't leave etcd gracefully): by then nobody needs its data, so it is
+/// told again, and not gracefully.
+///
+/// # Errors
+/// What came last instead, at the deadline or when it was asked to stop.
 pub(in super::super) async fn seen_clean(
     record: &InstanceRecord,
     credentials: &Credentials,
     data: DataPolicy,
     deadline: Instant,
     stop: &CancellationToken,
-) -> Option<Facts> {
+) -> Result<Facts, String> {
+    let mut last = "it did not answer".to_owned();
     tokio::select! {
-        () = stop.cancelled() => None,
-        () = tokio::time::sleep_until(deadline) => None,
-        facts = until_clean(record, credentials, data) => Some(facts),
+        () = stop.cancelled() => {}
+        () = tokio::time::sleep_until(deadline) => {}
+        facts = until_clean(record, credentials, data, &mut last) => return Ok(facts),
     }
+    Err(last)
 }
 
-async fn until_clean(record: &InstanceRecord, credentials: &Credentials, data: DataPolicy) -> Facts {
+async fn until_clean(
+    record: &InstanceRecord,
+    credentials: &Credentials,
+    data: DataPolicy,
+    last: &mut String,
+) -> Facts {
     let mut looks = tokio::time::interval(LOOK);
     let mut told = Instant::now();
     loop {
         looks.tick().await;
-        if let Ok((_, facts)) = itself::waiting(record, None, DIAL).await {
-            return facts;
+        match itself::waiting(record, None, DIAL).await {
+            Ok((_, facts)) => return facts,
+            Err(missed) => *last = missed.to_string(),
         }
-        if told.elapsed() >= TELL_AGAIN && is_up_again(record, credentials, data).await {
-            told = Instant::now();
+        if told.elapsed() >= TELL_AGAIN
+            && let Some(admin) = up(record, credentials).await
+        {
+            tracing::warn!(address = %admin.address(), "A machine came back from its reset as it was; telling it again");
+            match reset(&admin, false, data).await {
+                Ok(()) => told = Instant::now(),
+                Err(error) => *last = format!("failed to {}", chain(&error)),
+            }
         }
     }
-}
-
-/// Tells a machine that is up with its configuration once more to reset itself. Whether it was told.
-async fn is_up_again(record: &InstanceRecord, credentials: &Credentials, data: DataPolicy) -> bool {
-    let Some(admin) = up(record, credentials).await else { return false };
-    tracing::warn!(address = %admin.address(), "A machine came back from its reset as it was; telling it again");
-    reset(&admin, false, data).await.is_ok()
 }
 
 /// The machine, where it is up with its configuration, and not on its way down.
@@ -166,6 +185,7 @@ pub(in super::super) async fn free(
         .await
         .map_err(|error| inventory_failed(what, &error))?;
     let Some(freed) = freed.filter(|_| is_ours) else { return Ok(()) };
+    tracing::info!(object = what, machine = freed.name, "Saw a machine clean");
     let left = leftovers(&freed.body);
     if !left.is_empty() {
         operation.warn(Diagnostics::warning(
@@ -200,6 +220,7 @@ pub(in super::super) async fn fence(
         .await
         .map_err(|error| inventory_failed(what, &error))?;
     if let Some(machine) = fenced.filter(|_| is_ours) {
+        tracing::info!(object = what, machine = machine.name, "Fenced a machine");
         operation.warn(Diagnostics::warning(
             "a machine was let go without being seen clean",
             format!(

@@ -7,7 +7,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::super::access::Access;
 use super::super::itself;
-use super::super::report::{chain, inventory_failed, stopped};
+use super::super::report::{chain, inventory_failed, stopped_at};
 use super::{DIAL, LOOK, Leaving, data_policy};
 use crate::clients::inventory::{Inventory, InventoryError, Stored};
 use crate::clients::talos::{Admin, EtcdMember, EtcdStatus};
@@ -164,7 +164,7 @@ impl Leaving<'_> {
         let deadline = deadline.max(Instant::now() + DIAL);
         while Instant::now() < deadline {
             tokio::select! {
-                () = stop.cancelled() => return Err(stopped(what).into()),
+                () = stop.cancelled() => return Err(stopped_at(what, &format!("{hostname} is on its way out of etcd."))),
                 _ = looks.tick() => {}
             }
             for other in &self.others {

@@ -18,10 +18,11 @@ use tokio::time::Instant;
 
 use super::Clients;
 use super::access::Access;
+use super::instance_pool::disputes;
 use super::itself;
 use super::machine_bootstrap::take_back;
 use super::records::bury;
-use super::report::{chain, inventory_failed, stopped};
+use super::report::{chain, inventory_failed, stopped_at};
 use super::under_way::{Patience, under_lease};
 use crate::clients::inventory::{Inventory, InventoryError, Stored};
 use crate::clients::talos::{Admin, Error};
@@ -45,6 +46,9 @@ pub(super) const SILENT: Duration = Duration::from_secs(30);
 
 /// How often a machine that resets itself is dialled, and etcd asked; it is away for minutes at worst.
 const LOOK: Duration = Duration::from_secs(1);
+
+/// What stands after a stop before the last safe point.
+const NOT_RESET: &str = "The machine whose turn it was to leave was not reset, and belongs to its cluster; its node may be cordoned.";
 
 /// Lets a machine go, whoever claims it: out of its cluster first, if it is in one, and its claim is dropped. That it
 /// is free already is success. A control plane that its cluster can't spare goes with the cluster, where that goes in
@@ -130,6 +134,12 @@ async fn one(
     if pool.is_some() && owner.as_ref() != pool {
         return Ok(None);
     }
+    if pool.is_some()
+        && first.body.work != Work::Untouched
+        && disputes::give_way(inventory, &first).await.map_err(failed)?
+    {
+        return Ok(None);
+    }
     if first.body.bootstrap.is_some() {
         // Its own resource takes the payload back before; this one is in no state.
         take_back(clients, what, &first, deadline, operation).await?;
@@ -194,6 +204,7 @@ pub(super) async fn data_policy(
     machine: &Stored<InstanceRecord>,
 ) -> Result<DataPolicy, Diagnostics> {
     let failed = |error: InventoryError| inventory_failed(what, &error);
+    disputes::check_machine(inventory, what, machine).await?;
     let record = &machine.body;
     let given_up = given_up_by(record);
     if let (None, Some(_), Some(data)) = (&record.claim, given_up, record.released_data) {
@@ -316,7 +327,7 @@ impl Leaving<'_> {
         if let Some(own) = &self.own {
             if operation.stop().is_cancelled() {
                 // The last safe point: a machine that was told to reset itself does.
-                return Err(stopped(what).into());
+                return Err(stopped_at(what, NOT_RESET));
             }
             if in_etcd {
                 // Handing over leadership first costs no write; that it isn't the leader is fine.
@@ -353,10 +364,12 @@ impl Leaving<'_> {
 /// Tells a machine to reset itself, with as much of its data as its pool says.
 pub(super) async fn reset(admin: &Admin, gracefully: bool, data: DataPolicy) -> Result<(), Error> {
     if data.wipe_user_volumes {
-        admin.reset_with_user_data(gracefully).await
+        admin.reset_with_user_data(gracefully).await?;
     } else {
-        admin.reset(gracefully).await
+        admin.reset(gracefully).await?;
     }
+    tracing::info!(address = %admin.address(), "Told a machine to reset itself");
+    Ok(())
 }
 
 /// The credentials of a recorded cluster.

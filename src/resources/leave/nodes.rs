@@ -8,8 +8,8 @@ use tokio_util::sync::CancellationToken;
 use super::super::Clients;
 use super::super::access::Access;
 use super::super::itself;
-use super::super::report::{chain, inventory_failed, stopped};
-use super::{DIAL, LOOK, Leaving, etcd};
+use super::super::report::{chain, inventory_failed, stopped_at};
+use super::{DIAL, LOOK, Leaving, NOT_RESET, etcd};
 use crate::clients::inventory::{Inventory, Stored};
 use crate::clients::kubernetes::{self, Readiness};
 use crate::clients::talos::Admin;
@@ -181,7 +181,7 @@ async fn served<Server, Look: Future<Output = Result<Option<Server>, Diagnostics
     let mut looks = tokio::time::interval(LOOK);
     while Instant::now() < deadline {
         tokio::select! {
-            () = stop.cancelled() => return Err(stopped(what).into()),
+            () = stop.cancelled() => return Err(stopped_at(what, NOT_RESET)),
             _ = looks.tick() => {}
         }
         if let Some(server) = look().await? {
@@ -207,7 +207,7 @@ async fn until_drained<Pass: Future<Output = Result<Option<String>, Diagnostics>
             evict().await
         };
         let passed = tokio::select! {
-            () = stop.cancelled() => return Err(stopped(what).into()),
+            () = stop.cancelled() => return Err(stopped_at(what, NOT_RESET)),
             passed = tokio::time::timeout_at(deadline, pass) => passed,
         };
         let Ok(passed) = passed else { return Ok(Some(left)) };

@@ -5,7 +5,7 @@ use futures::future::join_all;
 use tokio::time::Instant;
 
 use super::super::Clients;
-use super::super::report::stopped;
+use super::super::report::stopped_at;
 use super::DIAL;
 use super::afterwards::Left;
 use crate::plugin::{Diagnostics, Operation};
@@ -48,7 +48,10 @@ where
     let (mut left, mut refused) = (Vec::new(), None);
     for (place, machine) in machines.into_iter().enumerate() {
         if operation.stop().is_cancelled() {
-            refused = Some(stopped(what).into());
+            refused = Some(stopped_at(
+                what,
+                &format!("Nothing was done to {} of {all} machines that are to go.", all - place),
+            ));
             break;
         }
         if !window.admits() {
@@ -67,8 +70,8 @@ where
     // been clean for long.
     let until = deadline.max(Instant::now() + DIAL);
     let seen = join_all(left.into_iter().map(|leaving| leaving.seen_off(clients, what, until, operation)));
-    let failed = seen.await.into_iter().find_map(Result::err);
-    refused.or(failed).map_or(Ok(()), Err)
+    let failed = seen.await.into_iter().filter_map(Result::err);
+    refused.into_iter().chain(failed).flatten().collect::<Diagnostics>().into_result(())
 }
 
 fn late(what: &str, left: usize, all: usize) -> Diagnostics {

@@ -159,5 +159,5 @@ pub(super) async fn reset(
     // One that was never seen at work may still be installing itself, for minutes. Its cluster's key is given up with it.
     let until = if told || !bootstrap.seen { deadline } else { silent };
     let seen = seen_clean(record, &credentials, data, until, stop).await;
-    seen.ok_or_else(|| "it did not come back to maintenance mode in time".to_owned())
+    seen.map_err(|why| format!("it did not come back to maintenance mode in time: {why}"))
 }

@@ -10,17 +10,20 @@ use super::configuration::{Configuration, configuration};
 use super::members::Machine;
 use super::settling::starts;
 use super::world::{Applied, ClusterWorld};
-use crate::clients::talos::{self, Admin, deadline::DIAL};
+use crate::clients::inventory::InventoryError;
+use crate::clients::talos::{self, Admin, Maintenance, deadline::DIAL};
 use crate::converge::ActError;
 use crate::domain::cluster::disk;
+use crate::domain::cluster::observed::Stage;
 use crate::domain::cluster::restarts::{Part, Starts, before, restarted_by};
 use crate::domain::cluster::serving_certificates::RequestId;
 use crate::domain::cluster::spec::Role;
+use crate::domain::machine::Facts;
 use crate::domain::machine_configuration::{
     ApplyMode, Contract, Difference, LostVolumes, MachineConfiguration,
 };
 use crate::domain::names::Uid;
-use crate::domain::record::{InstanceRecord, MemberRecord, Work};
+use crate::domain::record::{ClusterRecord, InstanceRecord, MemberRecord, Work};
 
 /// An act that failed; `text` completes "failed to …".
 pub(super) fn failed(text: impl Into<String>, is_final: bool) -> ActError {
@@ -77,19 +80,71 @@ impl ClusterWorld<'_> {
         self.machine(uid).cloned().ok_or_else(|| failed("find the machine in the inventory", false))
     }
 
+    /// Dials a machine in maintenance mode that is to get the cluster's keys. There it proves nothing but a pinned fingerprint:
+    /// whoever may read its node knows its UUID.
+    async fn entrusted(&self, machine: &Machine) -> Result<(Maintenance, Facts), ActError> {
+        let (uid, name) = (&machine.member.uid, machine.member.name.as_str());
+        let pin = itself::pinned(&machine.record);
+        let (connection, facts) = itself::waiting(&machine.record, pin, DIAL).await.map_err(|missed| {
+            let after = match self.seen.machines.get(uid) {
+                Some(Stage::Maintenance { install_error: Some(error) }) => {
+                    format!(" once more, after an installation that failed ({error})")
+                }
+                Some(_) | None => String::new(),
+            };
+            let is_final = missed.is_against_pin();
+            let remedy = if is_final {
+                "A fingerprint lasts one boot: pin the present one, or take the pin out."
+            } else {
+                ""
+            };
+            ActError {
+                text: format!("configure machine {name:?}{after}: {missed}"),
+                remedy: remedy.to_owned(),
+                is_final,
+            }
+        })?;
+        let is_expected = !matches!(machine.record.work, Work::Configured { .. })
+            || self.record.body.members.get(uid).is_none_or(MemberRecord::may_be_in_maintenance);
+        if is_expected || pin.is_some() {
+            return Ok((connection, facts));
+        }
+        Err(ActError {
+            text: format!(
+                "configure machine {name:?}: it is back in maintenance mode, and no apply had it reset"
+            ),
+            remedy: format!(
+                "Whoever answers at {} would get the cluster's keys. If the machine's console shows the same, set \
+                 `certificate_fingerprint = \"{}\"` in its kontinuum_instance for one apply. Or `-replace` that instance: it is \
+                 trusted on first sight then, as a new machine is.",
+                connection.address(),
+                connection.fingerprint()
+            ),
+            is_final: true,
+        })
+    }
+
+    /// Remembers which machines are up: from now on they are not expected in maintenance mode.
+    pub(super) async fn note_who_is_up(&mut self) -> Result<(), InventoryError> {
+        let seen = &self.seen_whole.machines;
+        let noted = self.inventory().change::<ClusterRecord>(&self.record.uid, |record| {
+            for (uid, member) in &mut record.members {
+                member.unseen &= !matches!(seen.get(uid), Some(Stage::Running(running)) if running.is_up());
+            }
+        });
+        if let Some(record) = noted.await? {
+            self.record = record;
+        }
+        Ok(())
+    }
+
     /// Sends a machine in maintenance mode its configuration, after a look that it is the one that was discovered.
     pub(super) async fn configure(&mut self, uid: &Uid) -> Result<(), ActError> {
         let mut machine = self.known(uid)?;
         let is_first_try = self.member(&machine).tries == 0;
         let name = machine.member.name.clone();
         let name = name.as_str();
-        // A fingerprint lasts one boot: a machine that came back from an installation of this operation has another. Whoever
-        // turns up in maintenance mode at any other time may be somebody else, and would get the cluster's keys.
-        let expected = itself::pinned(&machine.record).filter(|_| is_first_try);
-        let met = itself::waiting(&machine.record, expected, DIAL).await;
-        let (connection, facts) = met.map_err(|missed| {
-            failed(format!("configure machine {name:?}: {missed}"), missed.is_against_pin())
-        })?;
+        let (connection, facts) = self.entrusted(&machine).await?;
         // What an installation of this operation left half done is no reason against the next one.
         if is_first_try {
             // Since they were looked at a disk may have been exchanged; and what somebody put on one is nobody's to erase.
@@ -204,6 +259,7 @@ impl ClusterWorld<'_> {
                 proven,
                 restarts,
                 cordoned,
+                unseen: install,
                 ..MemberRecord::new(machine.member.name.clone(), machine.member.role == Role::ControlPlane)
             },
         );

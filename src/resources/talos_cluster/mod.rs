@@ -221,8 +221,7 @@ impl Resource for TalosClusters {
         let written = async {
             let written = clients.inventory.change::<ClusterRecord>(&uid, |record| {
                 record.acknowledged = true;
-                // Whoever applies it again after a destruction that did not end wants it.
-                record.deleting = false;
+                record.wanted_again();
                 // No number that the state has, also where the inventory lost its own.
                 record.updates = record.updates.max(shown) + 1;
                 record.workers.clone_from(&wanted.workers);
@@ -327,9 +326,9 @@ async fn note_drift(
             .warn([Diagnostic::warning(summary, format!("{}\nNothing follows from it.", lines(&silent)))]);
     }
     if !moved.is_empty() {
-        let remedy = "The next apply puts right what it can: it sends a changed or reset machine its configuration, \
-                      and approves what waits for it. A \
-                      machine that was exchanged is replaced by `-replace` of its kontinuum_instance.";
+        let remedy = "The next apply puts right what it can: it sends a changed machine its configuration, and approves what waits \
+                      for it. A machine that was exchanged or reset by hand is replaced by `-replace` of its kontinuum_instance; \
+                      one that was reset is also configured anew under the `certificate_fingerprint` that its console shows.";
         operation.warn([Diagnostic::warning(
             "a machine of a cluster is not as it was left",
             format!("{}\n{remedy}", lines(&moved)),
@@ -479,7 +478,7 @@ fn adopted(found: &ClusterRecord, fresh: &ClusterRecord) -> Result<ClusterRecord
         // Decided by machines that are there when the first one is configured; an apply without any decided nothing.
         record.contract = None;
     }
-    record.deleting = false;
+    record.wanted_again();
     Ok(record)
 }
 

@@ -5,10 +5,11 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::super::Clients;
+use super::super::instance_pool::disputes;
 use super::super::itself;
 use super::super::leave::{self, DIAL, SILENT, Window, access_of, fence, free, one_by_one, seen_clean};
 use super::super::records::bury_if;
-use super::super::report::{chain, inventory_failed, stopped};
+use super::super::report::{chain, inventory_failed, stopped_at};
 use super::super::under_way::{Patience, attended, under_lease};
 use super::members::Machine;
 use super::world::ClusterWorld;
@@ -189,6 +190,7 @@ async fn take_down(
         return Ok(());
     };
     let machines = inventory.list::<InstanceRecord>().await.map_err(failed)?;
+    disputes::check_cluster(inventory, what, &record).await?;
     check_members(inventory, what, &record, &machines).await?;
     let (mut kept, mut workers, mut control_planes) = (Vec::new(), Vec::new(), Vec::new());
     for machine in machines {
@@ -225,10 +227,14 @@ async fn take_down(
     let access = access_of(what, &record)?;
     // One worker that never comes back must not cost the control planes their time.
     let half = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
+    let mut stands = Vec::new();
     for (group, deadline) in [(workers, half), (control_planes, deadline)] {
-        reset_all(inventory, what, &record.name, group, &access.talos, deadline, operation).await?;
+        stands.extend(
+            reset_all(inventory, what, &record.name, group, &access.talos, deadline, operation).await?,
+        );
     }
-    Ok(())
+    stands.sort();
+    if operation.stop().is_cancelled() { Err(stopped_at(what, &stands.join("\n"))) } else { Ok(()) }
 }
 
 /// Refuses where the inventory knows nothing of a member, not even that it was deleted: the machine would run on, and the keys
@@ -273,6 +279,7 @@ async fn check_members(
     ))
 }
 
+/// Resets machines, all at once. Answers a sentence for each, on how far it came.
 async fn reset_all(
     inventory: &Inventory,
     what: &str,
@@ -281,9 +288,12 @@ async fn reset_all(
     credentials: &Credentials,
     deadline: Instant,
     operation: &Operation<Clients>,
-) -> Result<(), Diagnostics> {
+) -> Result<Vec<String>, Diagnostics> {
     if operation.stop().is_cancelled() {
-        return Err(stopped(what).into());
+        return Ok(machines
+            .iter()
+            .map(|(machine, _)| format!("Machine {:?} was not touched.", machine.name))
+            .collect());
     }
     let mut resets = JoinSet::new();
     for (machine, data) in machines {
@@ -295,19 +305,27 @@ async fn reset_all(
             (machine, seen, told.err())
         });
     }
+    let mut stands = Vec::new();
     while let Some(done) = resets.join_next().await {
         let Ok((machine, seen, error)) = done else { continue };
-        match seen {
-            Some(facts) => free(inventory, what, &machine, &facts, operation).await?,
-            None if operation.stop().is_cancelled() => {}
-            None => {
-                let why = error.unwrap_or_else(|| "it did not come back from its reset in time".to_owned());
+        let how_far = match seen {
+            Ok(facts) => {
+                free(inventory, what, &machine, &facts, operation).await?;
+                "was reset"
+            }
+            Err(_) if operation.stop().is_cancelled() && error.is_none() => "is resetting itself",
+            Err(_) if operation.stop().is_cancelled() => "has not confirmed its reset",
+            Err(last) => {
+                let why =
+                    error.unwrap_or_else(|| format!("it did not come back from its reset in time: {last}"));
                 let left = format!("the configuration, the keys and the data of cluster {cluster:?} ({why})");
                 fence(inventory, what, &machine, &left, operation).await?;
+                "is fenced"
             }
-        }
+        };
+        stands.push(format!("Machine {:?} {how_far}.", machine.name));
     }
-    if operation.stop().is_cancelled() { Err(stopped(what).into()) } else { Ok(()) }
+    Ok(stands)
 }
 
 async fn tell(

@@ -116,6 +116,7 @@ impl Work<'_> {
                 return Err((errors, Some(world.record.body)));
             }
         };
+        world.note_who_is_up().await.map_err(failed)?;
         let marking = world.mark_nodes();
         let mut undone =
             reminded(marking, || tracing::info!(object = self.what, "Still marking nodes")).await;

@@ -273,7 +273,6 @@ fn drifted(rig: &Rig) -> Result<(), Failed> {
     assert_eq!(configured(rig, so_far)?, [""; 0], "it was found before any machine was touched");
     with_another_disk(rig)?;
     pinned(rig)?;
-    rig.apply(&[])?.expect_code(0)?;
     // Its own resource shows the disk that it has now.
     rig.apply(&["-refresh-only"])?.expect_code(0)?;
     let mut configured = configured(rig, so_far)?;
@@ -326,16 +325,22 @@ fn with_another_disk(rig: &Rig) -> Result<(), Failed> {
     Ok(())
 }
 
-/// Who turns up in maintenance mode at a member's address may be anybody: a pin counts then, too.
+/// Who turns up in maintenance mode at a member's address may be anybody: it gets the cluster's keys under its own pin only.
 fn pinned(rig: &Rig) -> Result<(), Failed> {
     let module = std::fs::read_to_string(rig.folder().join("module/main.tf"))?;
-    let pin = format!("certificate_fingerprint = \"{}=\"\n  interfaces =", "A".repeat(43));
-    rig.module_without_provider(&module.replacen("interfaces =", &pin, 1))?;
+    let apply_with = |pin: &str| {
+        let pin = format!("certificate_fingerprint = each.key == \"w-2\" ? \"{pin}\" : null\n  interfaces =");
+        rig.module_without_provider(&module.replacen("interfaces =", &pin, 1))?;
+        rig.apply(&[])
+    };
     let so_far = rig.simulator()?.event_count();
     let said = rig.apply(&[])?.said();
-    assert!(said.contains("compare it with the console's"), "{said}");
+    assert!(said.contains("it is back in maintenance mode, and no apply had it reset"), "{said}");
+    let shown = said.split("`certificate_fingerprint = \"").nth(1).and_then(|rest| rest.split('"').next());
+    let wrong = apply_with(&format!("{}=", "A".repeat(43)))?.said();
+    assert!(wrong.contains("compare it with the console's"), "{wrong}");
     assert!(!configured(rig, so_far)?.iter().any(|machine| machine == "w-2"));
-    rig.module_without_provider(&module)
+    apply_with(shown.ok_or_else(|| format!("expected a fingerprint in {said}"))?)?.expect_code(0).map(drop)
 }
 
 fn exchanged(rig: &Rig) -> Result<(), Failed> {

@@ -90,6 +90,9 @@ fn claimed_before(rig: &Rig, all: &Cluster) -> Result<(), Failed> {
     let said = changed.apply(rig)?.said();
     assert!(said.contains("w-2 runs, and the inventory has an older claim on it"), "{said}");
 
+    let said = rig.destroy(&[&format!("-target={RESOURCE}")])?.expect_code(1)?.said();
+    assert!(said.contains("gives a running machine of pool \"worker\" to another one"), "{said}");
+
     // As the warning says.
     rig.module(&format!("{}{SPARE}", changed.module(rig)))?;
     rig.command(LONG, &["import", "-input=false", "kontinuum_instance_pool.spare", "spare"])?

@@ -12,6 +12,7 @@ use crate::rig::Rig;
 pub(crate) fn cases() -> Vec<Trial> {
     cases_of(&[
         ("metal_one_machine_on_which_all_goes_wrong_is_named_each_time_and_becomes_ready", all_goes_wrong),
+        ("metal_a_pin_holds_also_after_an_installation_that_failed", pinned),
         ("metal_data_of_an_earlier_etcd_is_never_joined", earlier_data),
     ])
 }
@@ -66,6 +67,25 @@ fn all_goes_wrong(rig: &mut Rig) -> Result<(), Failed> {
     })?;
     // It was to be the first member's address, and follows the machine.
     assert_eq!(rig.attributes(RESOURCE)?["endpoint"], format!("https://{new}:6443"));
+    Ok(())
+}
+
+/// Whoever can cut a connection can make an installation look as if it had failed.
+fn pinned(rig: &mut Rig) -> Result<(), Failed> {
+    let cluster = Cluster::bare(1, 0);
+    cluster.simulate(rig)?;
+    rig.module(&cluster.module(rig))?;
+    rig.apply(&["-target=kontinuum_instance.node"])?.expect_code(0)?;
+    let machine = rig.attributes("kontinuum_instance.node[\"cp-1\"]")?;
+    let pin = machine["conditions"][0]["message"].as_str().and_then(|message| message.rsplit(' ').next());
+    let machine = format!("certificate_fingerprint = \"{}\"", pin.ok_or("expected a fingerprint")?);
+    fault(rig, &["fail-install", "--times", "1", "--error", "failed to pull the installer: 503"])?;
+    rig.module(&Cluster { machine, ..cluster }.module(rig))?;
+    let said = rig.apply(&[])?.expect_code(1)?.said();
+    for words in ["failed to pull the installer: 503", "compare it with the console's"] {
+        assert!(said.contains(words), "expected {words:?} in: {said}");
+    }
+    assert_eq!(requests(rig, "ApplyConfiguration")?, 2, "a dry run, and one installation");
     Ok(())
 }
 

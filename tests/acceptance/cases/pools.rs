@@ -91,6 +91,17 @@ fn given_up(rig: &mut Rig) -> Result<(), Failed> {
     assert_eq!(members(rig, "pool")?, ["m-1", "m-2", "m-3"]);
     apply(workers, &[])?.expect_code(0)?;
     assert_eq!(members(rig, "pool")?, ["m-2", "m-3"]);
+
+    // The same where no refresh sees the claim.
+    apply("replicas = 4\nrequire_capacity = true", &[])?.expect_code(1)?;
+    apply(&format!("{workers}\nrequire_capacity = true"), &["-refresh=false"])?.expect_code(0)?;
+    assert_eq!(members(rig, "pool")?, ["m-2", "m-3"]);
+
+    // And where the pool was short, so that the claim is not one too many until it shrinks.
+    apply(&workers.replace('2', "3"), &[])?.expect_code(0)?;
+    apply("replicas = 4\nrequire_capacity = true", &[])?.expect_code(1)?;
+    apply(workers, &[])?.expect_code(0)?;
+    assert_eq!(members(rig, "pool")?, ["m-2", "m-3"]);
     rig.is_settled()
 }
 

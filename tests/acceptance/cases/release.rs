@@ -6,12 +6,17 @@ use libtest_mimic::{Failed, Trial};
 use serde_json::{Value, json};
 
 use crate::cases::cluster::{node_count, ready, requests, settled};
+use crate::cases::stopped::SOON;
 use crate::cases::{cases_of, part};
 use crate::cluster::{Cluster, OFF, RESOURCE};
-use crate::rig::{QUICK, Rig};
+use crate::process::signal;
+use crate::rig::{LONG, QUICK, Rig};
 
 pub(crate) fn cases() -> Vec<Trial> {
-    cases_of(&[("release_half_made_clusters_go_data_stays_or_is_wiped_and_a_retained_worker_runs_on", all)])
+    cases_of(&[
+        ("release_half_made_clusters_go_data_stays_or_is_wiped_and_a_retained_worker_runs_on", all),
+        ("release_a_destruction_says_what_stands_ends_in_time_and_is_for_good", destruction),
+    ])
 }
 
 /// Two clusters that came as far as their network, then a whole one.
@@ -39,6 +44,72 @@ fn all(rig: &mut Rig) -> Result<(), Failed> {
     part("a retained worker runs on and is claimed by nobody", || {
         retained(rig, &Cluster { worker_pool: "deletion_policy = \"retain\"".to_owned(), ..whole })
     })
+}
+
+/// A cluster with a worker that does not come back from its reset.
+fn destruction(rig: &mut Rig) -> Result<(), Failed> {
+    let cluster = Cluster::bare(1, 1).and("timeouts = { delete = \"50s\" }");
+    cluster.simulate(rig)?;
+    cluster.apply(rig)?;
+    let (module, simulator) = (rig.folder().join("module"), rig.simulator()?);
+    part("what was configured is not dialled without verification", || verified(rig, &cluster))?;
+    std::fs::copy(module.join("terraform.tfstate"), module.join("old.tfstate"))?;
+    let target = format!("-target={RESOURCE}");
+    part("Ctrl-C ends a destruction, which says what stands", || {
+        rig.wait(simulator.command(&["fault", "w-1", "stay-down"]))?;
+        let client = rig.start(&["destroy", "-input=false", "-no-color", "-auto-approve", &target])?;
+        simulator.event(LONG, |event| event["method"] == "machine.MachineService/Reset")?;
+        rig.wait(signal(client.id()?, "INT"))?;
+        let said = rig.wait(client.end(SOON))?.expect_code(1)?.said();
+        let stands = "Machine \"cp-1\" was not touched. Machine \"w-1\" is resetting itself.";
+        assert!(said.contains(stands), "{said}");
+        assert_eq!(requests(rig, "Reset")?, 1);
+        Ok(())
+    })?;
+    part("a worker that never comes back leaves the control planes their time", || {
+        let so_far = simulator.event_count();
+        rig.wait(simulator.command(&["power", "on", "w-1"]))?;
+        simulator.event_after(so_far, QUICK, |event| event["stage"] == "maintenance")?;
+        // The destruction is given up: this machine is expected in maintenance mode.
+        cluster.apply(rig)?;
+        ready(rig)?;
+        rig.wait(simulator.command(&["fault", "w-1", "stay-down"]))?;
+        let said = rig.destroy(&[&target])?.expect_code(0)?.said();
+        assert!(said.contains("it did not come back from its reset in time: failed to"), "{said}");
+        assert_eq!(stages(rig, &cluster)?, [("cp-1", "Claimed"), ("w-1", "Fenced")].map(owned));
+        let logs = rig.logs();
+        for line in ["Told a machine to reset itself", "Saw a machine clean", "Fenced a machine"] {
+            assert!(logs.contains(line), "expected {line:?} in the log");
+        }
+        Ok(())
+    })?;
+    part("an older state brings nothing back that was deleted", || {
+        rig.destroy(&[])?.expect_code(0)?;
+        rig.module(&cluster.module(rig))?;
+        let said = rig.plan(&["-state=old.tfstate"])?.expect_code(2)?.said();
+        assert!(said.contains("5 to add, 0 to change, 0 to destroy"), "{said}");
+        Ok(())
+    })
+}
+
+/// A machine that runs refuses whoever comes without a certificate, and only who does not verify it comes so.
+fn verified(rig: &Rig, cluster: &Cluster) -> Result<(), Failed> {
+    let simulator = rig.simulator()?;
+    let so_far = simulator.event_count();
+    let is_unverified =
+        |event: &Value| event["reason"].as_str().is_some_and(|why| why.contains("no certificates"));
+    let labelled = cluster.module(rig).replace("tier = \"general\"", "tier = \"other\"");
+    rig.module(&labelled)?;
+    rig.apply(&[])?.expect_code(0)?;
+    settled(rig)?;
+    assert!(!simulator.events()[so_far..].iter().any(is_unverified));
+
+    let stranger = format!("name = \"new\"\n  interfaces = [\"{}\"]", rig.address(11));
+    rig.module(&format!("resource \"kontinuum_instance\" \"new\" {{\n  {stranger}\n}}"))?;
+    rig.apply(&["-state=other.tfstate"])?.expect_code(0)?;
+    simulator.event_after(so_far, QUICK, is_unverified)?;
+    rig.destroy(&["-state=other.tfstate"])?.expect_code(0)?;
+    rig.module(&labelled)
 }
 
 /// One volume beside Talos, and one on another disk.

@@ -47,15 +47,23 @@ pub(super) fn come_and_go(
         let five = Cluster { replicas: Some(5), worker_replicas: Some(0), gone: vec!["cp-3"], ..all.clone() };
         apply(rig, &five)?;
         assert_eq!(members(rig)?, ["cp-1", "cp-2", "cp-4", "cp-5", "cp-6"]);
-        Ok(())
+        assert_eq!(node_count(rig)?, 5);
+        ready(rig)
     })?;
-    part("the highest names go, the dead one first: a live one could not", || {
+    part("the highest names go, the dead one first", || {
         power(rig, "off", "cp-5")?;
+        let so_far = rig.simulator()?.event_count();
         let three = Cluster { replicas: Some(3), worker_replicas: Some(4), gone: vec!["cp-3", "w-2"], ..all };
         let said = apply(rig, &three)?.said();
         assert!(said.contains("machine \"cp-5\" was not seen in maintenance mode"), "{said}");
         assert_eq!(members(rig)?, ["cp-1", "cp-2", "cp-4", "w-1", "w-3", "w-4", "w-5"]);
-        Ok(())
+        let mut acts = rig.simulator()?.picked_after(so_far, |event| {
+            let method = event["method"].as_str()?.rsplit('/').next();
+            ["EtcdRemoveMemberByID", "Reset"].into_iter().find(|act| method == Some(act))
+        });
+        acts.dedup();
+        assert_eq!((acts, node_count(rig)?), (vec!["EtcdRemoveMemberByID", "Reset"], 7));
+        ready(rig)
     })?;
     let seen = reader.end();
     assert!(seen.reads > 100 && seen.longest.0 < GAP, "{seen:?}");

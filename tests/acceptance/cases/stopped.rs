@@ -11,7 +11,7 @@ use crate::process::signal;
 use crate::rig::{LONG, Rig};
 
 /// From the signal to the client's end; its own work is in it.
-const SOON: Duration = Duration::from_secs(10);
+pub(super) const SOON: Duration = Duration::from_secs(10);
 
 /// One apply after the other is interrupted further on, until there is nothing left to interrupt and the cluster is Ready.
 pub(super) fn anywhere(rig: &Rig, cluster: &Cluster) -> Result<(), Failed> {

@@ -106,7 +106,7 @@ impl Promises {
 
     /// Fails unless, after everybody came to an end, nothing is lost: no claim of a pool that is gone, nothing that was
     /// buried, and no short pool beside a free machine.
-    pub(super) async fn fulfilled(&self, inventory: &Inventory) -> Result<(), String> {
+    pub(super) async fn fulfilled(&self, inventory: &Inventory, wanted: usize) -> Result<(), String> {
         let pools = inventory.list::<PoolRecord>().await.map_err(told)?;
         let stones = inventory.list::<Tombstone>().await.map_err(told)?;
         let buried: BTreeSet<&Uid> = stones.iter().map(|stone| &stone.uid).collect();
@@ -126,7 +126,10 @@ impl Promises {
             let count =
                 |wanted: Candidacy| judged.iter().filter(|(_, candidacy)| *candidacy == wanted).count();
             let have = count(Candidacy::Member);
-            if have < pool.body.replicas as usize && count(Candidacy::Free) > 0 {
+            if have > wanted {
+                return Err(format!("{} has {have} machines, and wants {wanted}", pool.name));
+            }
+            if have < wanted && count(Candidacy::Free) > 0 {
                 return Err(format!("{} has {have} machines beside a free one", pool.name));
             }
         }

@@ -130,7 +130,8 @@ pub(crate) fn cells(course: &Course, operation: Operation, acts: &[Act]) -> Vec<
     cells.sort_by_cached_key(|cell| {
         let mut hasher = DefaultHasher::new();
         (SEED, cell.to_string()).hash(&mut hasher);
-        hasher.finish()
+        // Every operation has these: a sample would consist of little else.
+        (cell.act.what.starts_with("Lease "), hasher.finish())
     });
     cells
 }

@@ -23,7 +23,7 @@ const KINDS: &str = "nodes,configmaps,secrets,services,deployments";
 /// What Kubernetes keeps in every namespace.
 const EVERYWHERE: &str = "kube-root-ca.crt";
 
-/// Fields of records in which runs may differ: how often an installation was tried and a cluster updated, charts that were taken
+/// Fields of records in which runs may differ: how often an installation was tried and a record updated, charts that were taken
 /// out, the schematic, which a machine knows once it was installed and reset, and which state began it, which an import doesn't say.
 const LEFT_OUT: [&str; 6] =
     [".installs", ".updates", ".charts", ".chart_digests", ".facts.schematic", ".state = "];
