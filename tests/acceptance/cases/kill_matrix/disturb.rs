@@ -19,6 +19,9 @@ use crate::rig::{LONG, QUICK};
 /// through all of them again, five minutes after its start (Kubernetes 1.36).
 const PATIENCE: Duration = Duration::from_secs(600);
 
+/// What a run warns of that succeeds, and leaves something to the next one.
+const UNFINISHED: &str = "a cluster is Ready, but not everything has joined";
+
 /// One way through an operation, on which the same thing happens at each of some acts.
 pub(crate) struct Relay {
     pub(crate) operation: Operation,
@@ -47,7 +50,8 @@ impl Relay {
 }
 
 impl Bench<'_> {
-    /// Goes a relay's way, from the operation's beginning to the world after it. Only a run that was disturbed may fail.
+    /// Goes a relay's way, from the operation's beginning to the world after it. Only a run that was disturbed may fail,
+    /// or say that it left something undone.
     pub(crate) fn disturb(&mut self, relay: &mut Relay) -> Result<(), Failed> {
         self.prepare(relay.operation)?;
         let since = self.position()?;
@@ -58,7 +62,9 @@ impl Bench<'_> {
             if was_struck && relay.disturbance.is_given_up() {
                 return self.give_up(relay.operation, since);
             }
-            if !was_struck || ended.code == Some(0) {
+            let left = ended.said().split_once(UNFINISHED).map(|(_, left)| left.to_owned());
+            left.iter().for_each(|left| eprintln!("left to the next apply:{left}"));
+            if !was_struck || (ended.code == Some(0) && left.is_none()) {
                 ended.expect_code(0)?;
                 return self.arrived(relay.operation, since);
             }
