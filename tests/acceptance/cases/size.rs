@@ -48,7 +48,7 @@ pub(super) fn come_and_go(
         apply(rig, &five)?;
         assert_eq!(members(rig)?, ["cp-1", "cp-2", "cp-4", "cp-5", "cp-6"]);
         assert_eq!(node_count(rig)?, 5);
-        ready(rig)
+        ready_without(rig, "w-1")
     })?;
     part("the highest names go, the dead one first", || {
         power(rig, "off", "cp-5")?;
@@ -63,12 +63,23 @@ pub(super) fn come_and_go(
         });
         acts.dedup();
         assert_eq!((acts, node_count(rig)?), (vec!["EtcdRemoveMemberByID", "Reset"], 7));
-        ready(rig)
+        ready_without(rig, "cp-6")
     })?;
     let seen = reader.end();
     assert!(seen.reads > 100 && seen.longest.0 < GAP, "{seen:?}");
     assert_eq!(requests(rig, "Bootstrap")?, 1, "one etcd cluster, ever");
     Ok(["cp-3", "cp-5", "w-2"])
+}
+
+/// Ready, and nothing has moved but the schematic of a machine that was let go: it knows that once it was installed and reset.
+fn ready_without(rig: &Rig, machine: &str) -> Result<(), Failed> {
+    let instance = format!("kontinuum_instance.node[\"{machine}\"]");
+    let mut expected = rig.attributes(&instance)?;
+    rig.apply(&["-refresh-only", &format!("-target={instance}")])?.expect_code(0)?;
+    let found = rig.attributes(&instance)?;
+    expected["schematic"] = found["schematic"].clone();
+    assert_eq!(found, expected);
+    ready(rig)
 }
 
 /// An apply that brings up to five control planes and as many workers.
