@@ -25,7 +25,7 @@ use super::records::bury;
 use super::report::{chain, inventory_failed, stopped_at};
 use super::under_way::{Patience, under_lease};
 use crate::clients::inventory::{Inventory, InventoryError, Stored};
-use crate::clients::talos::{Admin, Error};
+use crate::clients::talos::{Admin, Error, Stage};
 use crate::domain::leftover::DataPolicy;
 use crate::domain::machine_configuration::SecretsBundle;
 use crate::domain::membership::given_up_by;
@@ -335,10 +335,14 @@ impl Leaving<'_> {
             }
             // Before it can't be taken back: whoever finds the machine running still knows that it goes.
             note(inventory, what, &self.record.uid, &machine.uid, |member| member.leaving = true).await?;
-            reset(own, in_etcd, data).await.map_err(|error| {
+            let told = match reset(own, in_etcd, data).await {
+                Err(error) if error.is_transient() => self.tell_again(in_etcd, data).await,
+                told => told,
+            };
+            told.map_err(|error| {
                 Diagnostics::error(
                     format!(
-                        "{what}: machine {:?} refused to be reset: failed to {}",
+                        "{what}: machine {:?} did not confirm its reset: failed to {}",
                         machine.name,
                         chain(&error)
                     ),
@@ -358,6 +362,19 @@ impl Leaving<'_> {
             })?;
         }
         Ok(client.map(|client| FormerNode { client, name: hostname.clone() }))
+    }
+
+    /// A reset without an answer may have been accepted, now or by an earlier apply, and a machine that goes down cuts its connections.
+    /// Only one that is up is told once more; one that does not answer goes as a dead one does.
+    async fn tell_again(&mut self, gracefully: bool, data: DataPolicy) -> Result<(), Error> {
+        self.own = itself::configured(&self.machine.body, &self.access.talos, DIAL).await.ok();
+        let Some(own) = &self.own else { return Ok(()) };
+        match own.status().await.map(|status| status.stage) {
+            Ok(Stage::Booting | Stage::Running) => return reset(own, gracefully, data).await,
+            Ok(_) => {}
+            Err(_) => self.own = None,
+        }
+        Ok(())
     }
 }
 
